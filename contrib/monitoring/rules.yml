@@ -34,9 +34,9 @@ groups:
         annotations:
           summary: "{{ $labels.kind }}: {{ $labels.subject }} on {{ $labels.instance }}; see `aegisctl diagnose --check`"
 
-      # A warning before the expiry, and critical after it. A first ACME order may take some minutes.
+      # A warning at first, and critical shortly before the expiry. An order in progress is only a notice.
       - alert: AegislbCertificate
-        expr: aegislb_problem{kind="certificate"}
+        expr: aegislb_problem{kind="certificate",severity!="notice"}
         for: 10m
         annotations:
           summary: "The certificate {{ $labels.subject }} on {{ $labels.instance }} expires soon or is not valid"

@@ -15,6 +15,9 @@ enum {
 	DOUBLINGS_MAX = 5,
 	ORPHAN_MS = 600000, /* how long an alert outlives every node that knew its subject */
 	MOVE_GAP_MS = 3000, /* covers the time in which nodes disagree about a new owner */
+	HOUR_MS = 3600000,
+	DAY_MS = 24 * HOUR_MS,
+	REMINDERS_MAX = 10, /* a day, of each severity */
 };
 
 static uint64_t key_of(const char *kind, const char *subject)
@@ -136,7 +139,9 @@ void alerts_raise(struct alerts *a, const char *kind, const char *subject,
 
 	if (!w)
 		return;
-	w->finding = (struct finding){.verdict = VERDICT_BAD, .severity = severity};
+	w->finding = (struct finding){.verdict = VERDICT_BAD,
+		.severity = severity,
+		.is_daily = text_eq(kind, ALERTS_RENEWAL_FAILING)};
 	shorten_copy(w->finding.text, sizeof(w->finding.text), span_str(text));
 }
 
@@ -168,9 +173,39 @@ void conditions_list(struct alerts *a, const struct problem *p, const char *text
 	w->is_listed = true;
 	w->finding = (struct finding){.verdict = VERDICT_BAD,
 		.severity = severity,
+		.is_daily = text_eq(p->alert, ALERTS_CERTIFICATE),
 		.delay_ms = a->policy.down_for_ms > min_ms ? a->policy.down_for_ms : min_ms};
 	snprintf(whole, sizeof(whole), "%s: %s", w->subject, text);
 	shorten_copy(w->finding.text, sizeof(w->finding.text), span_str(whole));
+}
+
+/* Starts no alert for the problem, but keeps one that is firing from recovering. */
+void conditions_hold(struct alerts *a, const struct problem *p)
+{
+	struct watch *w = find_watch(a, key_of(p->kind, p->subject));
+
+	if (w && w->finding.verdict != VERDICT_BAD) {
+		w->is_listed = true;
+		w->finding.verdict = VERDICT_UNKNOWN;
+	}
+}
+
+/* Returns whether "renewal_failing" is raised for the order that a certificate's problem names in `affects`.
+ * That alert has the cause, so it stands for both and takes the higher severity. */
+bool conditions_join_renewal(struct alerts *a, const struct problem *p)
+{
+	struct watch *w =
+		p->affects ? find_watch(a, key_of(ALERTS_RENEWAL_FAILING, p->affects)) : NULL;
+
+	if (!w)
+		return false;
+	if (w->finding.verdict != VERDICT_BAD) /* a peer may serve a better certificate */
+		return peers_report_fault(a, w->key) &&
+		       (p->severity != PROBLEM_CRITICAL ||
+			       read_announced(a, w->key).notice.severity == ALERT_CRITICAL);
+	if (p->severity == PROBLEM_CRITICAL)
+		w->finding.severity = ALERT_CRITICAL;
+	return true;
 }
 
 void conditions_unlist_all(struct alerts *a)
@@ -328,6 +363,62 @@ static bool has_worsened(const struct watch *w, const struct announced *last)
 	return w->finding.verdict == VERDICT_BAD && w->finding.severity > last->notice.severity;
 }
 
+/* --- daily reminders --- */
+
+/* A time that is over a day ahead comes from a wrong clock, and must not delay a reminder. */
+static bool is_recent(const struct notice *n)
+{
+	return llabs((long long)(log_wall_us() / 1000) - (long long)n->wall_ms) < DAY_MS;
+}
+
+/* The node that announced an alert repeats it, because nodes with different clocks would take turns without end.
+ * Another node steps in if that one is gone, no longer sees the fault, or stays silent like an older release. */
+static bool is_reminder_due(struct alerts *a, const struct watch *w, const struct announced *last)
+{
+	if (!last->firing || !w->finding.is_daily || is_recent(&last->notice) ||
+		!has_lasted(a, w->bad_since, w->finding.delay_ms))
+		return false;
+	return was_announced_here(a, w->key) ||
+	       !peers_member_reports_fault(a, last->origin, w->key) ||
+	       has_lasted(a, w->last_seen, DAY_MS + HOUR_MS);
+}
+
+static void remind(
+	struct alerts *a, const struct watch *w, const struct announced *last, size_t n_firing)
+{
+	struct notice n = next_notice(a, w->kind, w->subject, last, NOTICE_FIRING);
+	char text[2 * NOTICE_TEXT_SIZE];
+
+	n.wall_ms = log_wall_us() / 1000; /* even if that is before the last time */
+	snprintf(text, sizeof(text), "1 of %zu certificate alerts: %s", n_firing, w->finding.text);
+	announce(a, &n, n_firing > REMINDERS_MAX ? text : w->finding.text, &last->notice);
+}
+
+static void send_reminders(struct alerts *a)
+{
+	size_t n_recent[ALERT_SEVERITIES] = {0}, n_firing = 0;
+	struct notice n;
+
+	for (size_t cursor = 0; alerts_next_firing(a, &cursor, &n);) {
+		if (!text_eq(n.kind, ALERTS_CERTIFICATE) &&
+			!text_eq(n.kind, ALERTS_RENEWAL_FAILING))
+			continue;
+		n_firing++;
+		n_recent[n.severity] += is_recent(&n);
+	}
+	list_for_each (it, &a->watches) {
+		struct watch *w = container_of(it, struct watch, node);
+		struct announced last = read_announced(a, w->key);
+
+		if (w->last_id != last.notice.id)
+			w->last_seen = a->now;
+		w->last_id = last.notice.id;
+		if (is_reminder_due(a, w, &last) &&
+			n_recent[last.notice.severity]++ < REMINDERS_MAX)
+			remind(a, w, &last, n_firing);
+	}
+}
+
 void conditions_decide(struct alerts *a)
 {
 	list_for_each (it, &a->watches) {
@@ -339,6 +430,7 @@ void conditions_decide(struct alerts *a)
 		else
 			fire_if_due(a, w, &last);
 	}
+	send_reminders(a);
 }
 
 /* The first owner is recorded silently. `flaps` counts the moves of the current series. */

@@ -219,14 +219,26 @@ static const struct source {
 	{ALERTS_MEMBER_LOST, assess_member},
 	{vip_ownerless, assess_vip},
 	/* This one comes from alerts_raise(). */
-	{"renewal_failing", NULL},
+	{ALERTS_RENEWAL_FAILING, NULL},
 };
 enum { SOURCES = sizeof(sources) / sizeof(sources[0]) };
 
 struct scan {
 	struct alerts *alerts;
 	size_t n[SOURCES], n_others;
+	size_t n_certificates
+		[PROBLEM_NOTICE]; /* by severity, so that warnings hide no critical one */
 };
+
+/* Certificates tend to fail together. They have their own limit, to leave room for other problems. */
+static void on_certificate(struct scan *scan, const struct problem *p, const char *text)
+{
+	if (p->severity == PROBLEM_NOTICE || conditions_join_renewal(scan->alerts, p) ||
+		++scan->n_certificates[p->severity] > KIND_MAX)
+		conditions_hold(scan->alerts, p);
+	else
+		conditions_list(scan->alerts, p, text);
+}
 
 static void on_problem(void *arg, const struct problem *p, const char *text)
 {
@@ -236,6 +248,8 @@ static void on_problem(void *arg, const struct problem *p, const char *text)
 
 	if (p->no_alert)
 		return;
+	if (text_eq(p->alert, ALERTS_CERTIFICATE))
+		return on_certificate(scan, p, text);
 	for (size_t i = 0; p->alert && i < SOURCES; i++) {
 		if (strcmp(p->alert, sources[i].kind) != 0)
 			continue;
@@ -263,6 +277,8 @@ void detect_scan(struct alerts *a)
 	summarize(a, backend_down, scan.n[0], "backends are down");
 	summarize(a, server_down, scan.n[1], "servers are down");
 	summarize(a, "problems", scan.n_others, "other problems exist");
+	summarize(a, ALERTS_CERTIFICATE, scan.n_certificates[PROBLEM_CRITICAL],
+		"certificates are critical");
 	scan_vip_owners(a);
 }
 

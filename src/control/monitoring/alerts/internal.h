@@ -15,6 +15,8 @@ enum {
 };
 
 #define ALERTS_MEMBER_LOST "member_lost"
+#define ALERTS_CERTIFICATE "certificate"
+#define ALERTS_RENEWAL_FAILING "renewal_failing"
 
 /* This node's view of a condition. ABSENT: it does not have the subject. */
 enum verdict { VERDICT_ABSENT, VERDICT_UNKNOWN, VERDICT_GOOD, VERDICT_BAD };
@@ -23,6 +25,7 @@ struct finding {
 	enum verdict verdict;
 	enum alert_severity severity;
 	uint64_t delay_ms; /* how long a fault must last */
+	bool is_daily;	   /* the alert is repeated while the fault lasts */
 	char text[NOTICE_TEXT_SIZE];
 };
 
@@ -36,6 +39,8 @@ struct watch {
 	bool was_present;	/* this node has had the subject */
 	struct mono bad_since;	/* zero unless the verdict is BAD */
 	struct mono good_since; /* zero while a live node objects to the recovery */
+	uint64_t last_id;	/* of the last announcement */
+	struct mono last_seen;	/* when this process first saw it */
 };
 
 enum target_state {
@@ -93,6 +98,8 @@ bool alerts_may_act(const struct alerts *a);
 /* conditions.c: turns findings into alerts and recoveries. */
 void conditions_watch(struct alerts *a, const char *kind, const char *subject);
 void conditions_list(struct alerts *a, const struct problem *p, const char *text);
+void conditions_hold(struct alerts *a, const struct problem *p);
+bool conditions_join_renewal(struct alerts *a, const struct problem *p);
 void conditions_unlist_all(struct alerts *a);
 void conditions_update(struct alerts *a);
 void conditions_decide(struct alerts *a);
@@ -111,10 +118,11 @@ void peers_publish_targets(struct alerts *a);
 void peers_publish_faults(struct alerts *a);
 void peers_read_policy(struct alerts *a);
 bool peers_report_fault(struct alerts *a, uint64_t key);
+bool peers_member_reports_fault(struct alerts *a, uint64_t member, uint64_t key);
 const struct cluster_member *peers_sender(struct alerts *a, uint64_t target);
 
-/* outbox.c: each target's replicated queue. `alert` is the notice that a recovery ends, or NULL.
- * outbox_oldest() fills `ret` with deliverable notices, oldest first. */
+/* outbox.c: each target's replicated queue. `alert` is the notice that a recovery ends or a reminder
+ * replaces, or NULL. outbox_oldest() fills `ret` with deliverable notices, oldest first. */
 void outbox_add(struct alerts *a, const struct notice *n, const struct notice *alert);
 void outbox_count(struct alerts *a);
 size_t outbox_length(const struct alerts *a, uint64_t target);

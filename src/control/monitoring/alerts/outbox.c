@@ -105,6 +105,32 @@ static void count_drop(struct alerts *a, uint64_t target, const struct notice *n
 		t->dropped++;
 }
 
+/* Tests whether this is the latest notice of an alert that is still firing. */
+static bool is_current(const struct alerts *a, const struct notice *n)
+{
+	struct notice last;
+
+	return n->state == NOTICE_FIRING && conditions_find(a, n->kind, n->subject, &last) &&
+	       last.id == n->id;
+}
+
+/* Drops the oldest notice that is only history, if there is one. */
+static void make_room(struct alerts *a, struct policy_target *t)
+{
+	struct notice n, oldest = {.wall_ms = UINT64_MAX};
+	struct entry e;
+
+	for (size_t cursor = 0; next_entry(a, &cursor, &e);)
+		if (e.target == t->id && notice_decode(e.value, &n) && n.id == e.id &&
+			n.wall_ms < oldest.wall_ms && !is_current(a, &n))
+			oldest = n;
+	if (oldest.wall_ms == UINT64_MAX)
+		return;
+	count_drop(a, t->id, &oldest, "the queue is full");
+	outbox_remove(a, t->id, oldest.id);
+	t->queued--;
+}
+
 void outbox_add(struct alerts *a, const struct notice *n, const struct notice *alert)
 {
 	uint8_t key[KEY_BYTES], buf[NOTICE_BYTES_MAX];
@@ -112,14 +138,24 @@ void outbox_add(struct alerts *a, const struct notice *n, const struct notice *a
 
 	for (size_t i = 0; i < a->policy.n_targets; i++) {
 		struct policy_target *t = &a->policy.targets[i];
+		struct target *own = targets_find(a, t->id);
 
 		if (n->severity < t->min_severity)
 			continue;
-		if (alert && is_queued(a, t->id, alert->id) && is_doubtful(a, alert))
+		if (alert && is_queued(a, t->id, alert->id) &&
+			(n->state == NOTICE_FIRING || is_doubtful(a, alert))) {
 			outbox_remove(a, t->id, alert->id);
-		else if (t->queued < ALERTS_QUEUE_MAX &&
-			 cluster_item_suggest(a->deps.cluster, CLUSTER_ITEM_ALERT,
-				 entry_key(t->id, n->id, key), value))
+			if (n->state != NOTICE_FIRING)
+				continue;
+			t->queued--;
+			if (own) /* after a permanent error, the reminder still gets its attempt */
+				own->attempted = 0;
+		}
+		if (t->queued >= ALERTS_QUEUE_MAX)
+			make_room(a, t);
+		if (t->queued < ALERTS_QUEUE_MAX &&
+			cluster_item_suggest(a->deps.cluster, CLUSTER_ITEM_ALERT,
+				entry_key(t->id, n->id, key), value))
 			t->queued++;
 		else
 			count_drop(a, t->id, n, "the queue is full");
@@ -166,7 +202,7 @@ void outbox_expire(struct alerts *a)
 
 	for (size_t cursor = 0; next_entry(a, &cursor, &e);) {
 		if (!notice_decode(e.value, &n) || n.wall_ms + KEEP_MS > now_ms ||
-			!is_undeliverable(a, e.target))
+			is_current(a, &n) || !is_undeliverable(a, e.target))
 			continue;
 		count_drop(a, e.target, &n, "it was not delivered within 24 hours");
 		outbox_remove(a, e.target, e.id);

@@ -149,3 +149,9 @@ bool peers_report_fault(struct alerts *a, uint64_t key)
 	}
 	return false;
 }
+
+bool peers_member_reports_fault(struct alerts *a, uint64_t member, uint64_t key)
+{
+	return cluster_is_live(cluster_find(a->deps.cluster, member)) &&
+	       reports_fault(a->deps.cluster, member, (uint32_t)key);
+}

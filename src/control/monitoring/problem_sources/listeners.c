@@ -2,9 +2,7 @@
 
 #include "config/advice.h"
 #include "config/quic.h"
-#include "control/security/acme/acme.h"
 #include "control/security/certs/certificates.h"
-#include "log/log.h"
 #include "tls/mtls_policy.h"
 #include "tls/mtls_trust.h"
 
@@ -15,24 +13,6 @@ static bool is_new(json_t *seen, const char *path)
 
 	json_object_set_new_nocheck(seen, path, json_true());
 	return is_first;
-}
-
-/* acme_report_problems() covers placeholders, and renewal_failing is the alert for automatic certificates. */
-static void check_certificates(const struct certs *certs, json_t *seen, struct problems *list)
-{
-	int64_t now_s = (int64_t)(log_wall_us() / 1000000);
-
-	for (size_t i = 0; i < certs_count(certs); i++) {
-		const struct cert *cert = certs_at(certs, i);
-		const char *trouble = cert_trouble(cert, now_s);
-		struct problem p = problem_certificate;
-
-		if (cert->not_after < now_s)
-			p.severity = PROBLEM_CRITICAL;
-		p.no_alert = cert->origin != CERT_FILE;
-		if (trouble && cert->origin != CERT_PLACEHOLDER && is_new(seen, cert->path))
-			problems_add(list, &p, cert->path, "%s", trouble);
-	}
 }
 
 PROBLEM_KIND(certificate_crl, PROBLEM_WARNING,
@@ -65,6 +45,7 @@ void problems_of_listeners(const struct subsystems *deps, struct problems *list)
 	json_t *seen = json_object();
 
 	problems_of_open_doors(c, list);
+	problems_of_certificates(deps, list);
 	for (size_t i = 0; i < c->n_listeners; i++) {
 		const struct config_listener *l = &c->listeners[i];
 		const struct certs *certs = certificates_of(deps->certificates, i);
@@ -81,7 +62,6 @@ void problems_of_listeners(const struct subsystems *deps, struct problems *list)
 		problems_of_refusals(deps, l, list);
 		if (!certs)
 			continue;
-		check_certificates(certs, seen, list);
 		check_client_auth(certs_policies(certs), seen, list);
 		if (certificates_failure(deps->certificates, l->name))
 			problems_add(list, &problem_certificate_unloadable, l->name, "%s",

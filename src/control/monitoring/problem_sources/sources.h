@@ -16,6 +16,10 @@ void problems_of_refusals(
 	const struct subsystems *deps, const struct config_listener *l, struct problems *list);
 void problems_of_open_doors(const struct config *c, struct problems *list);
 void problems_of_cluster(const struct subsystems *deps, struct problems *list);
+void problems_of_certificates(const struct subsystems *deps, struct problems *list);
+
+/* Starts and ends the grace periods in which an order may fix a certificate. Call once a second. */
+void problems_time_certificates(struct subsystems *deps);
 
 /* Return whether the counts show too many failures or slow responses, and describe them. */
 bool problems_is_failing(const struct recent_counts *c, char text[PROBLEM_TEXT_SIZE]);

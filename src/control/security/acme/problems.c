@@ -1,4 +1,7 @@
 /* The entries of automatic certificates in the list of problems. */
+#include "control/security/acme/problems.h"
+
+#include "control/cluster/cluster.h"
 #include "control/core/problems/problems.h"
 #include "control/security/acme/advice.h"
 #include "control/security/acme/internal.h"
@@ -9,10 +12,6 @@ PROBLEM_KIND(renewal_failing, PROBLEM_WARNING,
 	"The last order of an [automatic certificate](certificates.md#renewal-and-failures) "
 	"failed.",
 	"Remove the reported cause, and run `renew`.", .no_alert = true);
-PROBLEM_KIND(certificate, PROBLEM_WARNING,
-	"A certificate expires within 14 days or the last fifth of its lifetime, is not valid yet, "
-	"or is the temporary one. Critical after expiry.",
-	"Renew it.", .joint = " ");
 PROBLEM_KIND(certificates_unsaved, PROBLEM_WARNING,
 	"Automatic certificates cannot be written to `state_dir`.",
 	"Check its owner and free space.");
@@ -32,18 +31,10 @@ static void report_error(const struct acme *a, const struct acme_status *s, stru
 
 void acme_report_problems(const struct acme *a, struct problems *list)
 {
-	struct problem temporary = problem_certificate;
 	struct acme_status s;
 
-	temporary.no_alert = true;
 	for (size_t i = 0; i < acme_count(a); i++) {
 		acme_status(a, i, &s);
-		if (a->wanted[i]->unserved)
-			problems_add(list, &temporary, a->wanted[i]->unserved,
-				"has a temporary certificate%s, and clients reject it: the ACME "
-				"order is %s",
-				s.n_names > 1 ? " (other names of its list may too)" : "",
-				s.state == ACME_ORDERING ? "running" : acme_state_name(s.state));
 		if (s.error)
 			report_error(a, &s, list);
 	}
@@ -54,4 +45,28 @@ void acme_report_problems(const struct acme *a, struct problems *list)
 	if (acme_storage_error(a))
 		problems_add(list, &problem_certificates_unsaved, NULL,
 			"certificates cannot be saved: %s", strerror(acme_storage_error(a)));
+}
+
+struct config_cert_names acme_names(const struct acme *a, size_t i)
+{
+	return a->wanted[i]->wanted;
+}
+
+bool acme_is_busy(const struct acme *a)
+{
+	if (!a || !a->is_on)
+		return false;
+	for (size_t i = 0; i < a->n_wanted; i++)
+		if (a->wanted[i]->phase == PHASE_ORDERING)
+			return true;
+	return cluster_enabled(a->deps.cluster) &&
+	       (!acme_is_older(a->joined, 2000) || !peers_are_synced(a) || peers_go_first(a));
+}
+
+struct acme_source acme_source_of(const struct acme *a, const struct cert *cert)
+{
+	for (const struct entry *e = a ? a->entries : NULL; e; e = e->next)
+		if (e->cert == cert)
+			return (struct acme_source){e->name, e->schedule.renew_at};
+	return (struct acme_source){0};
 }

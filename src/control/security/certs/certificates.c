@@ -33,8 +33,9 @@ struct certificates {
 	struct thread_job scan;
 	struct snapshot_tls *scanned;	/* the certificates that were served when the scan began */
 	struct certs_reading *readings; /* by listener slot */
-	json_t *failures;   /* by listener name: why the last reading of its files failed */
-	struct mono warned; /* last "no certificates" warning; 0: never */
+	json_t *failures; /* by listener name: why the last reading of its files failed */
+	json_t *grace;
+	struct mono warned;		      /* last "no certificates" warning; 0: never */
 	uint8_t secret[TICKETS_SECRET_BYTES]; /* for local tickets; not saved */
 	/* last cluster secrets */
 	uint8_t shared[TICKETS_SECRETS_MAX][TICKETS_SECRET_BYTES];
@@ -493,6 +494,7 @@ void certificates_free(struct certificates *all)
 	if (thread_job_release(&all->scan))
 		free_scan(all);
 	json_decref(all->failures);
+	json_decref(all->grace);
 	snapshot_tls_drop(all->served);
 	sodium_memzero(all->secret, sizeof(all->secret));
 	sodium_memzero(all->shared, sizeof(all->shared));
@@ -522,4 +524,15 @@ const struct forwarding *certificates_forwarding(const struct certificates *all)
 const char *certificates_failure(const struct certificates *all, const char *listener)
 {
 	return json_string_value(json_object_get(all->failures, listener));
+}
+
+json_t *certificates_grace(const struct certificates *all)
+{
+	return all->grace;
+}
+
+void certificates_set_grace(struct certificates *all, json_t *grace)
+{
+	json_decref(all->grace);
+	all->grace = grace;
 }

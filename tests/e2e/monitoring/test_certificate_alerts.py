@@ -103,6 +103,7 @@ def test_failing_renewals_are_repeated_daily_and_turn_critical(labs):
     for n, day in enumerate((64, 65.1, 80, 81.1, 82.2, 91), 1):
         lab.set_day(day)
         severities = lab.wait_alerts(n)
+        wait_until(lambda: "notice" not in listed(node).values(), 30, "the end of the grace period")
     assert severities == 3 * ["warning"] + 3 * ["critical"]
     assert {(a["kind"], a["subject"]) for a in lab.alerts()} == {("renewal_failing", HOST)}
     assert len({a["id"] for a in lab.alerts()}) == 6
@@ -146,7 +147,7 @@ def test_pair_repeats_once_a_day_even_with_a_wrong_clock(labs):
     lab.set_day(1.1)
     assert lab.wait_alerts(2) == 2 * ["critical"]
     sender, other = sorted(lab.nodes, key=lambda node: node.name != lab.alerts()[-1]["node"])
-    sender.clock.set(400 * DAY)
+    sender.clock.set(200 * DAY)
     lab.wait_alerts(3)
     wait_ticks(other, 3)
     assert len(lab.alerts()) == 3

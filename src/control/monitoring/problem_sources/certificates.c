@@ -264,9 +264,9 @@ static bool check_forwarded(struct check *c, size_t index)
 
 static void report_groups(struct check *c)
 {
-	char subject[128], text[PROBLEM_TEXT_SIZE];
-
 	if (c->more_uncovered.n > 0) {
+		char subject[128], text[PROBLEM_TEXT_SIZE];
+
 		snprintf(subject, sizeof(subject), "listener %s", c->listener->name);
 		snprintf(text, sizeof(text),
 			"has no certificate for further hosts, such as %s: see the log",

@@ -1,0 +1,1 @@
+"""Random histories of a node, and their comparison with a fresh start."""

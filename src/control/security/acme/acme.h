@@ -107,7 +107,6 @@ int acme_storage_error(const struct acme *a);
 /* Adds the current faults to `list`. Accepts NULL for `a`. */
 struct problems;
 void acme_report_problems(const struct acme *a, struct problems *list);
-extern const struct problem problem_certificate;
 
 /* Returns a static sentence on whether certificates are shared, or NULL without a cluster. */
 const char *acme_sharing(const struct acme *a);

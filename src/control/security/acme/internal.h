@@ -46,8 +46,7 @@ struct entry {
 	struct mono claimed;	   /* when PHASE_CLAIMED began */
 	struct mono waiting_since; /* for another node to order; 0: not waiting */
 	struct job *job;
-	const char *unserved; /* the first wanted name that gets the placeholder, or NULL */
-	bool is_in_use;	      /* wanted, or needed although this node does not renew it */
+	bool is_in_use; /* wanted, or needed although this node does not renew it */
 	bool has_alert;
 	bool is_internal;
 	/* The certificate is from a file that a reload replaced by an order. It is never wanted, and

@@ -195,15 +195,13 @@ static void select_expired(struct selection *s, struct cert *cert)
 }
 
 /* Names without even an expired certificate get the placeholder. */
-static void select_last_resort(struct selection *s, struct entry *e)
+static void select_last_resort(struct selection *s, const struct entry *e)
 {
 	if (e->cert)
 		select_expired(s, e->cert);
 	for (size_t i = 0; i < e->wanted.n; i++) {
 		if (is_covered(s, e->wanted.names[i]))
 			continue;
-		if (!e->unserved)
-			e->unserved = e->wanted.names[i];
 		if (s->n_missing < CERT_NAMES_MAX)
 			s->missing[s->n_missing++] = e->wanted.names[i];
 	}
@@ -345,8 +343,6 @@ bool serve_certificates(struct acme *a)
 	bool ok = true;
 
 	a->next_expiry = INT64_MAX;
-	for (size_t i = 0; i < a->n_wanted; i++)
-		a->wanted[i]->unserved = NULL;
 	for (size_t i = 0; i < c->n_listeners; i++)
 		if (c->listeners[i].tls && config_acme_is_on(&c->listeners[i].tls->acme))
 			ok &= serve_listener(a, i, &c->listeners[i]);

@@ -139,6 +139,7 @@ void alerts_raise(struct alerts *a, const char *kind, const char *subject,
 
 	if (!w)
 		return;
+	w->is_listed = false; /* from now on, only alerts_clear() ends it */
 	w->finding = (struct finding){.verdict = VERDICT_BAD,
 		.severity = severity,
 		.is_daily = text_eq(kind, ALERTS_RENEWAL_FAILING)};

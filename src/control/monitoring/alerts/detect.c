@@ -285,13 +285,11 @@ void detect_scan(struct alerts *a)
 bool detect_assess(struct alerts *a, const char *kind, const char *subject, struct finding *ret)
 {
 	for (size_t i = 0; i < SOURCES; i++) {
-		if (strcmp(kind, sources[i].kind) != 0)
+		if (strcmp(kind, sources[i].kind) != 0 || !sources[i].assess)
 			continue;
-		if (sources[i].assess) {
-			*ret = (struct finding){
-				.severity = ALERT_WARNING, .delay_ms = a->policy.down_for_ms};
-			sources[i].assess(a, subject, ret);
-		}
+		*ret = (struct finding){
+			.severity = ALERT_WARNING, .delay_ms = a->policy.down_for_ms};
+		sources[i].assess(a, subject, ret);
 		return true;
 	}
 	return false;

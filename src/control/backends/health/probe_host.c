@@ -16,11 +16,20 @@ static bool has_choice(const struct probe *p)
 	       !(plan->backend_tls && plan->backend_tls->follows_host);
 }
 
+/* Covers the request and what is expected of its response. Earlier results say nothing about a
+ * check that a reload has changed. */
 static uint32_t hash_subject(const struct probe *p)
 {
 	const struct config_health *h = p->plan->health;
 	uint32_t hash = fnv32(FNV32_START, span_of(&p->addr, sizeof(p->addr)));
 
+	hash = fnv32(fnv32(hash, span_str(probe_plan_method(p->plan))), h->send);
+	for (size_t i = 0; i < h->n_headers; i++) {
+		hash = fnv32(hash, span_str(h->headers[i].name));
+		hash = fnv32(hash, span_str(h->headers[i].value));
+	}
+	hash = fnv32(hash, span_of(h->expect, h->n_expect * sizeof(*h->expect)));
+	hash = fnv32(hash, h->contains);
 	return fnv32(fnv32(hash, span_str(h->site_host)), span_str(h->path));
 }
 

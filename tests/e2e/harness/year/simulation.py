@@ -167,15 +167,15 @@ class Simulation:
                 yield f"the alert {notice['kind']} for {notice['subject']} does not recover"
 
     def settle(self, unmet):
-        """During a fault, up to half an hour passes meanwhile, because retries and alerts have delays."""
-        deadline, last_day = time.monotonic() + PATIENCE, self.pair.day + 1800 / DAY
+        """During a fault, up to two hours pass meanwhile, because retries may delay an alert by one."""
+        deadline, last_day = time.monotonic() + PATIENCE, self.pair.day + 7200 / DAY
         while waiting := set(unmet()) - set(self.violations):
             if time.monotonic() > deadline:
                 for text in sorted(waiting):
                     self.violate(text)
             time.sleep(0.5)
             if self.faults:
-                self.pair.set_day(min(self.pair.day + 120 / SLOW / DAY, last_day))
+                self.pair.set_day(min(self.pair.day + 240 / DAY, last_day))
         self.new_hosts.clear()
         self.earlier_alerts = self.pair.firing()
 

@@ -27,7 +27,7 @@ from harness.lab import SLOW, inside
 from harness.shared_lab import PASSWORD
 
 FRIEND, GUEST, STRANGER, PROXY = range(20, 24)
-ATTEMPTS, PATIENCE = 60, 40 * SLOW  # a difference must outlast both
+ATTEMPTS, PATIENCE = 60, 40 * SLOW  # a difference must outlast both; the differing probes share the attempts
 # Values that differ between two fresh starts: random identifiers, signed cookies and times.
 NOISE = re.compile(r"(lb[12]=)[\w.-]+|(x-request-id:|retry-after:|-reset:|date:).*")
 
@@ -270,8 +270,8 @@ class Comparison:
         self.since = time.monotonic()
         indexes = range(len(self.worlds[0].nodes))
         # Equal reports show that the fresh nodes have found their containers and each other.
-        return [line for probes in ([(probe_reports,)], self.probes(tree))
-                for line in self.settle(dict.fromkeys(itertools.product(indexes, probes)))]
+        return (self.settle(dict.fromkeys(itertools.product(indexes, [(probe_reports,)]))) or
+                self.settle(dict.fromkeys(itertools.product(indexes, self.probes(tree)))))
 
     def settle(self, pending):
         began = time.monotonic()
@@ -283,7 +283,7 @@ class Comparison:
                 pending[index, probe] = {name: (aged.get(name), fresh.get(name)) for name in earlier or aged | fresh
                                          if aged.get(name) != fresh.get(name)}
             pending = {task: unequal for task, unequal in pending.items() if unequal}
-            if not pending or attempt > ATTEMPTS and time.monotonic() - began > PATIENCE:
+            if not pending or attempt > 5 + ATTEMPTS / len(pending) and time.monotonic() - began > PATIENCE:
                 return [describe(self.worlds[0].nodes[index], probe, name, *values)
                         for (index, probe), unequal in pending.items() for name, values in unequal.items()]
             time.sleep(min(0.1 * attempt, 0.5))

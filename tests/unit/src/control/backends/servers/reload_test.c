@@ -292,7 +292,7 @@ Test(server_reload, renamed_server_is_a_new_server)
 	cr_expect(ne(u32, find("aegis", "new")->id, id));
 	cr_expect(server_is_up(find("aegis", "new")));
 	cr_expect_str_eq(heard, "removed a, added new", "its connections go on");
-	cr_expect_str_eq(chosen("aegis"), "b new");
+	cr_expect_str_eq(chosen("aegis"), "new b");
 }
 
 Test(server_reload, removal_follows_on_removed_of_the_previous_file)

@@ -254,6 +254,23 @@ def test_srv_gives_ports_weights_backups_and_ttl(web):
     assert served() == {THREE}
 
 
+def test_new_first_address_closes_the_sessions_of_an_unchecked_writer(web):
+    dns = Dnsmasq(web, "balancer", app=[TWO])
+    lb = web.start_balancer(**settings(health='type = "none";') | dict(
+        balance="first", backend='on_primary_up = "close_backups";',
+        listeners=', { name = "db"; mode = "tcp"; bind = "*:80"; default_backend = "aegis"; }'))
+    with contextlib.closing(http.client.HTTPConnection(BALANCER, timeout=10 * SLOW)) as session:
+        for addresses in ([TWO], [TWO, THREE]):
+            dns.set(app=addresses)
+            wait_addresses(lb, *addresses)
+            session.request("GET", "/")
+            assert session.getresponse().read().decode() == TWO
+        dns.set(app=[ONE, TWO])
+        wait_until(lambda: get() == ONE, what="the new writer")
+        with contextlib.suppress(ConnectionResetError):
+            assert session.sock.recv(1) == b""
+
+
 def test_large_answer_arrives_over_tcp_and_is_limited(web):
     Dnsmasq(web, "balancer", app=[f"127.0.1.{i}" for i in range(1, 200)])
     lb = web.start_balancer(**settings(dns="", health='type = "none";'))

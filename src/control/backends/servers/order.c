@@ -81,7 +81,7 @@ void servers_close_backups(struct servers *s, const struct server *srv)
 {
 	const struct backend *b = srv->backend;
 
-	/* During a reload, the order is incomplete and the overrides are not yet applied. */
+	/* During a reload or a DNS change, the order is incomplete and the overrides are not yet applied. */
 	if (b->conf->on_primary_up != ON_GONE_CLOSE || !server_is_usable(srv) || b->is_reloading)
 		return;
 	for (size_t i = 0; i < b->n_servers; i++)
@@ -106,6 +106,8 @@ static bool is_displaced(const struct server *other)
 
 void backend_note_order(struct backend *b)
 {
+	if (b->is_reloading)
+		return;
 	b->is_reloading = true;
 	for (size_t i = 0; i < b->n_servers; i++)
 		b->servers[i]->was_displaced = is_displaced(b->servers[i]);

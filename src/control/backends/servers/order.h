@@ -16,10 +16,10 @@ void backend_renumber(struct backend *b);
 /* Applies on_primary_up after `srv` may have become usable. */
 void servers_close_backups(struct servers *s, const struct server *srv);
 
-/* Notes which servers get new clients, before a reload changes the backend. */
+/* Notes which servers get new clients, before a reload or DNS changes the backend. Needs a batch. */
 void backend_note_order(struct backend *b);
 
-/* Sorts the servers at the end of a batch. Applies on_primary_up to those that a reload has displaced. */
+/* Sorts the servers at the end of a batch. Applies on_primary_up to those that the batch has displaced. */
 void servers_settle_order(struct servers *s, struct backend *b);
 
 #endif

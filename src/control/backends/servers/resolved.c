@@ -156,7 +156,6 @@ static struct server *add_server(struct servers *s, struct backend *b,
 		return NULL;
 	}
 	server_set_initial(srv, conf);
-	srv->rank.group = RANK_ADDED; /* displaces no server until it is ranked */
 	servers_attach(s, srv, by);
 	servers_finish_adding(s);
 	servers_reset_health(s, srv);
@@ -209,10 +208,12 @@ static struct server *remove_obsolete(struct servers *s, struct backend *b, cons
 void servers_set_targets(struct servers *s, struct backend *b, const struct config_server *conf,
 	const struct server_targets *targets)
 {
-	struct server *spare = remove_obsolete(s, b, conf->name, targets);
+	struct server *spare;
 	struct server_rank rank = {RANK_FILE, (uint64_t)(conf - b->conf->servers), 0};
 	char name[SERVER_ADDRESS_NAME_MAX];
 
+	backend_note_order(b);
+	spare = remove_obsolete(s, b, conf->name, targets);
 	if (spare) {
 		rename_server(s, spare, conf->name);
 		if (targets->n > 0)

@@ -1,5 +1,6 @@
 #include "control/backends/health/checks.h"
 
+#include "config/discovery.h"
 #include "config/handshake.h"
 #include "control/backends/health/probe.h"
 #include "control/backends/servers/localhost.h"
@@ -14,6 +15,8 @@ enum {
 	FIRST_STEP_US = 2000,
 	FIRST_WINDOW_MS = 1000,
 	WARNING_INTERVAL_MS = 60000,
+	BOOT_INTERVAL_MS = 1000,
+	BOOT_WINDOW_MS = 120000,
 	BURST_MS = 200,
 	BURST_TIMEOUT_MS = 190
 };
@@ -24,7 +27,7 @@ struct check {
 	struct server *server;
 	struct probe *probe;
 	struct event timer;
-	struct mono due;
+	struct mono created, due;
 	struct addr addr; /* the server's address when the timer was set */
 	struct event burst_timer;
 	unsigned burst_left; /* checks of a burst still to be started */
@@ -218,6 +221,18 @@ static bool has_moved(struct check *c)
 	       !addr_eq(&before, &c->server->addr);
 }
 
+/* A container is added before its application listens. With `healthcheck` labels, its clients would
+ * then be refused for a whole interval, which is 30 s by default. */
+static bool needs_early_check(const struct check *c, struct mono now)
+{
+	const struct config_backend *b = c->server->backend->conf;
+
+	return c->server->checks_passed == 0 && b->on_all_down == ALL_DOWN_REFUSE &&
+	       text_starts(b->name, CONFIG_DISCOVERED_PREFIX) &&
+	       b->health.interval_ms > BOOT_INTERVAL_MS &&
+	       !mono_reached(now, mono_add_ms(c->created, BOOT_WINDOW_MS));
+}
+
 static void on_result(void *arg, const struct check_result *r)
 {
 	struct check *c = arg;
@@ -234,6 +249,8 @@ static void on_result(void *arg, const struct check_result *r)
 		log_failure(c->checks, r, now);
 	if (check_statuses[r->status].ok)
 		c->good_us = r->duration_us;
+	else if (needs_early_check(c, now))
+		begin(c, BOOT_INTERVAL_MS * UINT64_C(1000));
 	if (check_statuses[r->status].ok == server_is_up(s))
 		end_burst(c); /* the result contradicts the reported state change */
 	servers_check(c->checks->servers, s, r, now);
@@ -259,6 +276,7 @@ static bool add(struct checks *checks, struct server *s)
 	probe_set_excuse(c->probe, checks->excuse);
 	c->checks = checks;
 	c->server = s;
+	c->created = mono_now();
 	evtimer_assign(&c->timer, checks->base, on_due, c);
 	evtimer_assign(&c->burst_timer, checks->base, on_burst, c);
 	s->check = c;

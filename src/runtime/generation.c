@@ -144,7 +144,8 @@ static void inherit_slot(
 	int from = slots_find(slots, added), to = slots_find(slots, removed);
 	const struct config_backend *now = backend_at(g, from), *before = backend_at(last, to);
 
-	if (!now || !before || backend_at(last, from) || backend_at(g, to) ||
+	/* If an earlier generation has the new name too, its requests still use that slot. */
+	if (!now || !before || slots->all[from].users > 1 || backend_at(g, to) ||
 		!share_a_server(before, now))
 		return;
 	g->backend_slots[now - g->config->backends] = (uint16_t)slots_take(slots, removed);

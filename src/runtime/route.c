@@ -433,10 +433,23 @@ int route_find(const struct config_listener *listener, struct match_input *in, s
 
 /* --- reloads --- */
 
-static bool has_same_host_and_path(const struct config_route *a, const struct config_route *b)
+static const char *first_host(const struct config_route *r)
 {
-	return text_eq(a->n_names > 0 ? a->names[0] : NULL, b->n_names > 0 ? b->names[0] : NULL) &&
-	       text_eq(a->path, b->path) && a->exact == b->exact &&
+	return r->n_names > 0 ? r->names[0] : NULL;
+}
+
+/* A NULL host stands for a route without hosts. */
+static bool lists_host(const struct config_route *r, const char *host)
+{
+	for (size_t i = 0; i < r->n_names; i++)
+		if (text_eq(r->names[i], host))
+			return true;
+	return !host && r->n_names == 0;
+}
+
+static bool has_same_path(const struct config_route *a, const struct config_route *b)
+{
+	return text_eq(a->path, b->path) && a->exact == b->exact &&
 	       a->all_endings == b->all_endings;
 }
 
@@ -456,9 +469,9 @@ int route_successor(const struct generation *g, const struct config_listener *li
 	for (size_t i = 0; listener && i < listener->n_routes; i++) {
 		const struct config_route *r = &listener->routes[i];
 
-		if (!has_same_host_and_path(r, old))
+		if (!lists_host(r, first_host(old)) || !has_same_path(r, old))
 			continue;
-		if (text_eq(r->selector, old->selector))
+		if (text_eq(first_host(r), first_host(old)) && text_eq(r->selector, old->selector))
 			return uses_backend(g, r, backend) ? (int)i : ROUTE_NONE;
 		if (uses_backend(g, r, backend))
 			found = ROUTE_EDITED;

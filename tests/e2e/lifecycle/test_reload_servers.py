@@ -145,6 +145,19 @@ def test_restarted_container_is_checked(node, tmp_path):  # noqa: F811
                            for line in node.ctl("show", "stat").stdout.splitlines()), what="a passed check")
 
 
+def test_container_that_boots_slowly_does_not_wait_for_the_interval(node, tmp_path):  # noqa: F811
+    engine, booted = Docker(tmp_path / "docker.sock"), threading.Event()
+    check = "http.services.web.loadbalancer.healthcheck"
+    node.conf.write_text(node.conf.read_text() + NO_DNS)
+    node.begin()
+    with CallbackServer(None, "127.0.0.1", 0, lambda *_: (200 if booted.is_set() else 503, {}, b"web")) as server:
+        engine.come("web", server.port, **router("web", "Host(`a.test`)"),
+                    **{f"{check}.path": "/", f"{check}.interval": "1h"})
+        wait_until(lambda: "is DOWN" in node.said(), what="the first check")
+        booted.set()
+        node.wait("a.test", "web")
+
+
 # --- another first host renames a site's backend ---
 
 HOSTS, ALIASED = '["a.test"]', '["alias.test", "a.test"]'
@@ -169,9 +182,9 @@ def web(authority, tmp_path):
         bed.release.set()
 
 
-def send(path, cookie=""):
+def send(path, cookie="", host="a.test"):
     connection = http.client.HTTPConnection("127.0.0.1", 8000, timeout=20 * SLOW)
-    connection.request("GET", path, headers={"Host": "a.test", "Cookie": cookie})
+    connection.request("GET", path, headers={"Host": host, "Cookie": cookie})
     return connection
 
 
@@ -203,6 +216,29 @@ def test_new_cookie_of_a_path_outranks_the_one_with_the_former_name(web):
     other, new = receive(send("/api", former))
     assert other != name
     assert {receive(send("/api", f"{former}; {new}")) for _ in range(4)} == {(other, "")}
+
+
+def test_alias_in_first_place_closes_no_request(web):
+    web.reload("queue =", 'on_removed = "close"; queue =')
+    name, cookie = receive(send("/"))
+    waiting = [send("/slow", cookie) for _ in range(2)]
+    wait_until(lambda: web.balancer.stat("BACKEND", "qcur", "web:a.test") == "1")
+    web.reload(HOSTS, ALIASED)
+    receive(send("/"))
+    web.release.set()
+    assert [receive(connection)[0] for connection in waiting] == [name] * 2
+
+
+def test_request_of_a_removed_site_is_not_counted_for_the_site_that_takes_its_host(web):
+    other = '{ host = "alias.test"; health = "off"; servers = ["127.0.0.1:7002"]; },'
+    web.reload("routes = (", "routes = (" + other)
+    request = send("/slow", host="alias.test")
+    wait_until(lambda: web.balancer.stat("BACKEND", "scur", "web:alias.test") == "1")
+    web.reload(other, "")
+    web.reload(HOSTS, ALIASED)
+    web.release.set()
+    assert receive(request)[0] == "b"
+    web.wait_access("backend=web:alias.test .* path=/slow")
 
 
 def test_alias_in_first_place_keeps_the_queue(web):

@@ -11,7 +11,8 @@
 
 enum {
 	LIFETIME_S = 90 * 24 * 60 * 60,
-	BACKDATED_S = 60 * 60, /* for clients whose clock is behind */
+	LIFETIME_MAX_DAYS = 824, /* Apple's clients reject a longer one */
+	BACKDATED_S = 60 * 60,	 /* for clients whose clock is behind */
 	SERIAL_BITS = 127,
 };
 
@@ -80,6 +81,20 @@ static char *new_root(void)
 	return pki_take_text(out, ok);
 }
 
+/* If the previous certificate is not valid yet, the clock is behind now or was ahead then. A certificate that
+ * lasts from now until the previous expiry is valid in both cases. */
+static bool set_expiry(X509 *x, const struct job *job)
+{
+	AUTO_X509 before = job->certificate ? pki_parse_certificate(job->certificate) : NULL;
+	int days, seconds;
+
+	if (before && X509_cmp_current_time(X509_get0_notBefore(before)) > 0 &&
+		ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(before)) &&
+		days < LIFETIME_MAX_DAYS)
+		return X509_set1_notAfter(x, X509_get0_notAfter(before));
+	return X509_gmtime_adj(X509_getm_notAfter(x), LIFETIME_S) != NULL;
+}
+
 static bool describe_server(X509 *x, const struct job *job)
 {
 	X509_NAME *subject = pki_subject(job->names[0]);
@@ -87,8 +102,7 @@ static bool describe_server(X509 *x, const struct job *job)
 		job->names, job->n_names, X509_NAME_entry_count(subject) == 0);
 	bool is_rsa = job->key_type[0] == 'r';
 	bool ok = X509_set_subject_name(x, subject) && X509_add_ext(x, names, -1) &&
-		  X509_gmtime_adj(X509_getm_notBefore(x), -BACKDATED_S) &&
-		  X509_gmtime_adj(X509_getm_notAfter(x), LIFETIME_S) &&
+		  X509_gmtime_adj(X509_getm_notBefore(x), -BACKDATED_S) && set_expiry(x, job) &&
 		  add_extension(x, NULL, NID_basic_constraints, "critical,CA:FALSE") &&
 		  add_extension(x, NULL, NID_key_usage,
 			  is_rsa ? "critical,digitalSignature,keyEncipherment"

@@ -62,7 +62,8 @@ static json_t *order_json(const struct acme *a, const struct entry *e)
 
 static json_t *issue_json(const struct acme *a, const struct entry *e)
 {
-	json_t *roots = json_array();
+	json_t *roots = json_array(), *request;
+	char *chain;
 
 	for (size_t i = 0; roots && i < a->roots.n; i++) {
 		const struct blob *b = &a->roots.all[i].blob;
@@ -74,9 +75,13 @@ static json_t *issue_json(const struct acme *a, const struct entry *e)
 			return NULL;
 		}
 	}
-	return json_pack("{s:i,s:s,s:o,s:s,s:o}", "version", 1, "job", "issue", "names",
+	chain = e->cert ? cert_pem(e->cert, false) : NULL;
+	request = json_pack("{s:i,s:s,s:o,s:s,s:o,s:s?}", "version", 1, "job", "issue", "names",
 		strings_json(e->wanted.names, e->wanted.n), "key_type",
-		config_acme_key_type_name(acme_settings(a)->key_type), "roots", roots);
+		config_acme_key_type_name(acme_settings(a)->key_type), "roots", roots,
+		"certificate", chain);
+	free(chain);
+	return request;
 }
 
 /* An imported certificate may serve several entries, and the CA lets only one order replace it. */

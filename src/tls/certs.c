@@ -738,6 +738,11 @@ const struct cert *certs_at(const struct certs *c, size_t i)
 	return c->list[i];
 }
 
+const struct cert *certs_unused_at(const struct certs *c, size_t i)
+{
+	return i < c->n_unused ? c->list[c->n_list + i] : NULL;
+}
+
 /* --- one connection --- */
 
 SSL *certs_ssl(const struct certs *c, struct certs_now *now)

@@ -70,6 +70,9 @@ bool certs_are_stale(const struct certs *c);
 size_t certs_count(const struct certs *c);
 const struct cert *certs_at(const struct certs *c, size_t i); /* 0: the default one */
 
+/* Returns unused certificate `i`, or NULL after the last. */
+const struct cert *certs_unused_at(const struct certs *c, size_t i);
+
 /* Returns whether any certificate covers this normalized name. An unused one does not count: it is not
  * renewed, so it must not hide that a routed host lacks a certificate. */
 bool certs_cover(const struct certs *c, struct span name);

@@ -122,6 +122,39 @@ static void add_listener(struct command *cmd, json_t *all, size_t index, const s
 	}
 }
 
+static bool has_catch_all(const struct config_listener *l)
+{
+	for (size_t i = 0; i < l->n_routes; i++)
+		if (l->routes[i].n_names == 0 && l->routes[i].nesting == 0 &&
+			!config_route_refuses(&l->routes[i]))
+			return true;
+	return l->default_backend >= 0;
+}
+
+/* Behind a catch-all route, clients may depend on a certificate that no route names. */
+static void write_unrenewed(struct command *cmd, size_t index, const struct certs *certs)
+{
+	const struct config_listener *l = &cmd->deps->process->config->listeners[index];
+	const struct cert *cert;
+
+	if (!has_catch_all(l))
+		return;
+	for (size_t i = 0; (cert = certs_unused_at(certs, i)); i++) {
+		struct row row = {
+			l->name, cert, (const char *const *)cert->names, cert->n_names, NULL};
+		bool is_presented = false;
+
+		for (size_t k = 0; k < cert->n_names; k++)
+			is_presented |= !certs_cover(certs, span_str(cert->names[k])) &&
+					served_meanwhile(certs, cert->names[k]) == cert;
+		if (!is_presented)
+			continue;
+		write_row(cmd, &row);
+		textbuf_str(cmd->out, "  not renewed; if clients still use its names, add them to "
+				      "a route's `host`\n");
+	}
+}
+
 static void run_certs(struct command *cmd)
 {
 	bool some = false;
@@ -135,6 +168,8 @@ static void run_certs(struct command *cmd)
 		some |= certs != NULL;
 		if (certs)
 			add_listener(cmd, all, i, certs);
+		if (certs && !cmd->json)
+			write_unrenewed(cmd, i, certs);
 	}
 	if (cmd->json)
 		return command_json(cmd, all);

@@ -148,6 +148,30 @@ def test_host_below_a_list_of_the_latest_release_causes_no_second_order(labs):
     assert (user.served(APP), renewed(user), lab.ca.orders()) == (holder.served(APP), [], 1)
 
 
+def test_list_that_nobody_renews_causes_no_order_until_it_is_due(labs, clock):
+    lab = labs("http-01", backends=1, hosts=[APP], tls="acme = [];")
+    node, = lab.nodes
+    due, old = time.time() + DAY / 2, Certificate(HOST, APP, left=30.5)
+    store(lab, node, old)
+    node.start(prefix=clock.prefix())
+    assert (renewed(node), [cert["names"] for cert in node.certs()]) == ([], [[HOST, APP]])
+    clock.set(due - 3 - time.time())
+    wait_new(node, old.der, APP)
+    assert (renewed(node), lab.ca.orders()) == ([[APP]], 1)
+
+
+@pytest.mark.parametrize("routes", [route("*.rbnk.uk"), ", { respond = {}; }"], ids=["wildcard", "catch-all"])
+def test_certificate_of_a_host_that_no_route_spells_out_is_listed(labs, routes):
+    lab = labs("http-01", backends=1)
+    node, = lab.nodes
+    old = Certificate("a.rbnk.uk", left=10)
+    node.start(acme=imported(lab, Certificate(HOST), old))
+    assert "a.rbnk.uk" not in node.ask("show certs")
+    node.reload(routes=routes)
+    assert (node.ask("show certs").count(": a.rbnk.uk;"), node.served("a.rbnk.uk")) == (1, old.der)
+    assert renewed(node) == [[HOST]]
+
+
 def test_stopped_container_has_the_same_certificates_after_a_restart(labs, docker):
     lab = labs(backends=1, top=docker.group)
     node, = lab.nodes
@@ -175,10 +199,11 @@ def test_forwarded_certificate_is_kept_and_listed_beside_520_unused_ones(labs, c
     store(lab, owner, lasting, common, *(Certificate(f"{i}.rbnk.uk") for i in range(520)))
     store(lab, standby, lasting, common)
     standby.changes["routes"] = route(APP)
-    lab.start(standby)
     owner.start(prefix=clock.prefix())
+    time.sleep(12)  # longer than a node waits for its containers
+    lab.start(standby)
     wait_until(lambda: [APP] in [cert["names"] for cert in owner.certs()], 30, "the certificate in the list")
-    owner.wait_line("deleted the unused certificate", seconds=30)
+    owner.wait_line("deleted the unused certificate", seconds=60)
     assert owner.served(APP) == lasting.der and f"acme:{APP}" not in owner.log()
     clock.set(200 * DAY)
     owner.reload()
@@ -240,6 +265,17 @@ def test_internal_ca_keeps_its_certificate_in_1970(labs, clock):
     node.reload(hosts='"nas", "later"')
     node.wait_line("later: certificate issued", seconds=30)
     assert node.served("nas") == issued
+
+
+def test_internal_certificate_stays_valid_after_a_boot_with_a_clock_that_is_months_behind(labs, clock):
+    node, = labs(backends=1, hosts=["nas"]).nodes
+    clock.set(300 * DAY)
+    node.start(prefix=clock.prefix()).wait_state("valid")
+    wait_until(lambda: b"temporary" not in node.served("nas"))
+    issued, (before,) = node.served("nas"), node.certs()
+    wait_new(restart(node), issued, "nas")
+    after, = node.certs()
+    assert after["not_before"] < before["not_before"] and after["not_after"] == before["not_after"]
 
 
 # --- renewal windows ---

@@ -181,6 +181,8 @@ static void review(struct acme *a)
 		peers_reconsider(a);
 	if (has_jumped || acme_now_ms() / 1000 >= a->next_expiry)
 		a->changes |= CHANGED_SERVED;
+	if (acme_now_ms() / 1000 >= a->next_usage)
+		a->changes |= CHANGED_USAGE;
 	serve_watch_foreign(a);
 	if (a->changes && (usage_update(a) || has_jumped)) {
 		import_apply(a);

@@ -9,7 +9,7 @@
 enum {
 	UNWANTED_MAX = CONFIG_ACME_CERTIFICATES_MAX,
 	BACKOFF_KEPT_S = 24 * 60 * 60,
-	STARTING_MS = 10000, /* for containers and peers to show which certificates are in use */
+	INFORMED_MS = 10000, /* for containers and peers to show which certificates are in use */
 	EXPIRED_KEPT_MS = 7 * 24 * 60 * 60 * 1000,
 };
 
@@ -79,6 +79,7 @@ bool entry_load(struct acme *a, struct entry *e, struct span blob, char why[CERT
 	int64_t issued_ms = format_number(json, "issued_ms");
 	bool is_internal = json_is_true(json_object_get(json, "internal"));
 	bool is_from_file = json_is_true(json_object_get(json, "from_file"));
+	bool is_copy = acme_hash_eq(e->id, acme_hash_of(span_str(json_text_of(json, "pem"))));
 
 	if (cert && !e->name[0])
 		format_printable(e->name, sizeof(e->name), json_text_of(json, "name"));
@@ -99,6 +100,7 @@ bool entry_load(struct acme *a, struct entry *e, struct span blob, char why[CERT
 	e->ask_again = 0;
 	e->is_internal = is_internal;
 	e->is_from_file = is_from_file;
+	e->is_local = is_from_file || is_copy;
 	e->schedule = (struct schedule){0};
 	e->waiting_since = e->ask_due_since = (struct mono){0};
 	acme_changed(a, CHANGED_ENTRY | CHANGED_SERVED);
@@ -210,7 +212,7 @@ static int64_t useful_until(const struct entry *e)
 }
 
 /* Removes the unused entry that expires first. A certificate that stands in for a missing one stays. */
-static bool evict(struct acme *a)
+static bool evict(struct acme *a, size_t limit)
 {
 	struct entry **first = NULL;
 
@@ -219,22 +221,35 @@ static bool evict(struct acme *a)
 
 		if (!e->is_in_use && !e->job &&
 			(!first || useful_until(e) < useful_until(*first)) &&
-			!is_served(a, e->cert))
+			!is_served(a, e->cert) && !peers_want(a, e))
 			first = at;
 	}
 	if (!first)
 		return false;
 	if ((*first)->cert)
-		log_info("acme", "deleted the unused certificate %s: the limit is %d",
-			(*first)->cert->path, UNWANTED_MAX);
+		log_info("acme", "deleted the unused certificate %s: the limit is %zu",
+			(*first)->cert->path, limit);
 	remove_entry(first);
 	acme_changed(a, CHANGED_ENTRY | CHANGED_SERVED);
 	return true;
 }
 
+/* A certificate may only seem unused after a start, or while a member is down or its manifest is missing. */
+static size_t unwanted_limit(struct acme *a)
+{
+	if (!peers_are_known(a))
+		a->informed = (struct mono){0};
+	else if (!a->informed.us)
+		a->informed = mono_now();
+	else if (acme_is_older(a->informed, INFORMED_MS))
+		return UNWANTED_MAX;
+	return 2 * UNWANTED_MAX;
+}
+
 void entries_sweep(struct acme *a)
 {
 	int64_t now = acme_now_ms() / 1000, passed = latest_issue(a);
+	size_t limit = unwanted_limit(a);
 
 	for (struct entry **at = &a->entries; *at;) {
 		struct entry *e = *at;
@@ -250,9 +265,7 @@ void entries_sweep(struct acme *a)
 		remove_entry(at);
 		acme_changed(a, CHANGED_ENTRY | CHANGED_SERVED);
 	}
-	if (!acme_is_older(a->started, STARTING_MS))
-		return;
-	for (size_t n = count_unwanted(a, false); n > UNWANTED_MAX && evict(a);)
+	for (size_t n = count_unwanted(a, false); n > limit && evict(a, limit);)
 		n--;
 }
 

@@ -52,6 +52,7 @@ struct entry {
 	/* The certificate is from a file that a reload replaced by an order. It is never wanted, and
 	 * is deleted as soon as no listener serves it. */
 	bool is_from_file;
+	bool is_local; /* from a file, or imported without an order; no peer gets its key */
 };
 
 /* A root of the internal CA. */
@@ -112,9 +113,10 @@ struct acme {
 	struct event *timer, *wakeup;
 	unsigned changes; /* enum acme_change */
 	bool is_on;
-	struct mono started; /* when ACME was turned on */
-	struct mono joined;  /* when this node last heard no peer, or `started` */
-	struct mono synced;  /* when it last had the state of all its peers */
+	struct mono started;  /* when ACME was turned on */
+	struct mono joined;   /* when this node last heard no peer, or `started` */
+	struct mono synced;   /* when it last had the state of all its peers */
+	struct mono informed; /* since when peers_are_known() has been true; 0: it is false */
 
 	struct entry *entries;
 	struct entry *wanted[CONFIG_ACME_CERTIFICATES_MAX];
@@ -123,8 +125,9 @@ struct acme {
 	struct roots roots;
 	struct challenge *challenges;
 	struct job *jobs[ACME_JOBS_MAX];
-	int64_t next_expiry;	      /* of a certificate that is being served; Unix seconds */
-	uint64_t foreign_digest;      /* of the hosts that this node forwards; 0: none */
+	int64_t next_expiry;	 /* of a certificate that is being served; Unix seconds */
+	int64_t next_usage;	 /* when a stored list that a host relies on is due; Unix seconds */
+	uint64_t foreign_digest; /* of the hosts that this node forwards; 0: none */
 	bool keeps_peer_certificates; /* it has hosts for which its configuration orders nothing */
 	int64_t clock_offset_ms;      /* the wall clock minus the monotonic one, in the last pass */
 
@@ -304,6 +307,9 @@ bool peers_update(struct acme *a);
 
 /* Looks again at the blobs that were rejected under other settings or at another time. */
 void peers_reconsider(struct acme *a);
+
+/* Returns whether all members are up, and this node has the state of those that use ACME. */
+bool peers_are_known(const struct acme *a);
 
 /* Returns whether a peer renews this entry. */
 bool peers_want(const struct acme *a, const struct entry *e);

@@ -121,7 +121,7 @@ static struct span find_blob(void *arg, const uint8_t *hash)
 		if (has_hash(&a->roots.all[i].blob, hash))
 			b = &a->roots.all[i].blob;
 	for (const struct entry *e = a->entries; a->shares_keys && e && !b; e = e->next)
-		if (!e->is_from_file && has_hash(&e->blob, hash))
+		if (!e->is_local && has_hash(&e->blob, hash))
 			b = &e->blob;
 	return b ? span_of(b->text, b->size) : span_of(NULL, 0);
 }
@@ -474,6 +474,23 @@ bool peers_are_synced(const struct acme *a)
 		if (responds(p) && !p->is_merged)
 			return false;
 	return true;
+}
+
+bool peers_are_known(const struct acme *a)
+{
+	struct cluster *cl = a->deps.cluster;
+
+	if (!a->shares_keys)
+		return true;
+	for (size_t i = 1; i < cluster_members(cl); i++) {
+		const struct cluster_member *member = cluster_member_at(cl, i);
+		const struct peer *p = find_peer(a, member->id);
+
+		if (!cluster_is_live(member) || !member->has_digest ||
+			(p && p->is_live && !p->is_merged))
+			return false;
+	}
+	return cluster_members(cl) > 1;
 }
 
 const char *peers_lacking(const struct acme *a, struct acme_hash challenge)

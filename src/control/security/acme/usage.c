@@ -146,36 +146,51 @@ static bool use_predecessor(struct acme *a, const char *name)
 	return false;
 }
 
-/* Tests whether another listener or a peer renews a list that covers the host. A single name needs no such test,
- * because all who renew it share one entry. */
-static bool is_renewed_elsewhere(const struct acme *a, const char *host)
+/* Tests whether a list covers the host that another listener or a peer renews, or that is not due yet. Its node or
+ * container may be back by then. A single name needs no such test, because all who renew it share one entry. */
+static bool is_left_to_list(struct acme *a, const char *host)
 {
 	for (const struct entry *e = a->entries; e; e = e->next) {
-		if (e->cert && e->cert->n_names > 1 && cert_covers(e->cert, host)) {
-			struct config_cert_names names = {(void *)e->cert->names, e->cert->n_names};
+		struct config_cert_names names;
+		int64_t due;
 
-			if (acme_names_cover(e->wanted, host) ||
-				(find_issued(a, names) == e && peers_want(a, e)))
-				return true;
+		if (!e->cert || e->cert->n_names < 2 || !cert_covers(e->cert, host))
+			continue;
+		if (acme_names_cover(e->wanted, host))
+			return true;
+		names = (struct config_cert_names){(void *)e->cert->names, e->cert->n_names};
+		if (find_issued(a, names) != e)
+			continue;
+		if (peers_want(a, e))
+			return true;
+		due = e->cert->not_after - (e->cert->not_after - e->cert->not_before) / 3;
+		if (acme_now_ms() / 1000 < due) {
+			a->next_usage = due < a->next_usage ? due : a->next_usage;
+			return true;
 		}
 	}
 	return false;
 }
 
-static bool is_provided(const struct acme *a, size_t listener, const char *host)
+/* Adds the names that a listener renews to a set, from wanted entry `first` on. */
+static void index_wanted(const struct acme *a, size_t listener, size_t first, json_t *set)
 {
-	const struct config_tls *tls = a->deps.process->config->listeners[listener].tls;
+	for (size_t i = first; i < a->n_wanted; i++)
+		for (size_t k = 0;
+			acme_is_for_listener(a, i, listener) && k < a->wanted[i]->wanted.n; k++)
+			json_object_set_new_nocheck(
+				set, a->wanted[i]->wanted.names[k], json_true());
+}
 
-	if (hostname_is_address(span_str(host)) || certs_cover(tls->certs, span_str(host)))
-		return true;
-	for (size_t i = 0; i < a->n_wanted; i++)
-		if (acme_is_for_listener(a, i, listener) && acme_covers(a, i, host))
-			return true;
-	return config_has_own_certificate(tls, host);
+static bool needs_no_order(const struct config_tls *tls, const char *host)
+{
+	return hostname_is_address(span_str(host)) || certs_cover(tls->certs, span_str(host)) ||
+	       config_has_own_certificate(tls, host);
 }
 
 /* Renews only the name that covers the host. The certificate's other names may be dead, and would fail the order. */
-static void want_relied_on(struct acme *a, size_t listener, const char *host, bool is_away)
+static void want_relied_on(
+	struct acme *a, size_t listener, const json_t *renewed, const char *host, bool is_away)
 {
 	const char *parent = strchr(host, '.');
 	char wildcard[HOSTNAME_SIZE + 2];
@@ -184,8 +199,11 @@ static void want_relied_on(struct acme *a, size_t listener, const char *host, bo
 	size_t n = parent ? 2 : 1;
 
 	snprintf(wildcard, sizeof(wildcard), "*%s", parent ? parent : "");
+	if (json_object_get(renewed, host) || json_object_get(renewed, wildcard) ||
+		needs_no_order(a->deps.process->config->listeners[listener].tls, host))
+		return;
 	a->keeps_peer_certificates |= !is_away;
-	if (is_renewed_elsewhere(a, host))
+	if (is_left_to_list(a, host))
 		return;
 	for (size_t i = 0; i < n; i++)
 		if (is_unexpired(find_issued(a, choices[i])))
@@ -198,15 +216,20 @@ static void want_relied_on(struct acme *a, size_t listener, const char *host, bo
 static void want_for_routes(struct acme *a, size_t listener)
 {
 	const struct config_listener *l = &a->deps.process->config->listeners[listener];
+	json_auto_t *renewed = json_object();
 
 	for (size_t i = 0; i < l->n_routes; i++)
 		want_absent_lists(a, listener, &l->routes[i]);
+	index_wanted(a, listener, 0, renewed);
 	for (size_t i = 0; i < l->n_routes && a->n_wanted < CONFIG_ACME_CERTIFICATES_MAX; i++) {
 		const struct config_route *r = &l->routes[i];
 
-		for (size_t k = 0; r->acme.mode != ACME_OFF && k < r->n_names; k++)
-			if (!is_provided(a, listener, r->names[k]))
-				want_relied_on(a, listener, r->names[k], r->is_away);
+		for (size_t k = 0; r->acme.mode != ACME_OFF && k < r->n_names; k++) {
+			size_t before = a->n_wanted;
+
+			want_relied_on(a, listener, renewed, r->names[k], r->is_away);
+			index_wanted(a, listener, before, renewed);
+		}
 	}
 }
 
@@ -240,6 +263,7 @@ bool usage_update(struct acme *a)
 		memset(e->listeners, 0, sizeof(e->listeners));
 	}
 	a->n_wanted = 0;
+	a->next_usage = INT64_MAX;
 	a->keeps_peer_certificates = a->foreign_digest != 0;
 	for (size_t i = 0; i < c->acme.n_requests; i++)
 		if (!is_covered_by_absent(a, &c->acme.requests[i]))

@@ -34,7 +34,7 @@ groups:
         annotations:
           summary: "{{ $labels.kind }}: {{ $labels.subject }} on {{ $labels.instance }}; see `aegisctl diagnose --check`"
 
-      # A warning at first, and critical shortly before the expiry. An order in progress is only a notice.
+      # A warning at first, and critical shortly before the expiry. A first order in progress is only a notice.
       - alert: AegislbCertificate
         expr: aegislb_problem{kind="certificate",severity!="notice"}
         for: 10m

@@ -1,8 +1,12 @@
 """The check of served certificates, and alerts that last for days. The tests step the nodes' wall clocks."""
 
 import json
+import os
 import re
+import signal
+import time
 from datetime import datetime, timedelta, timezone
+from pathlib import Path
 
 import pytest
 from cryptography import x509
@@ -10,6 +14,8 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
+from harness import release
+from harness.actors import AEGISLB
 from harness.clock import ShiftedClock, build_shift_library
 from harness.lab import wait_until
 from harness.labs.acme_cluster import CA_ADDRESS, AcmeCluster
@@ -103,7 +109,6 @@ def test_failing_renewals_are_repeated_daily_and_turn_critical(labs):
     for n, day in enumerate((64, 65.1, 80, 81.1, 82.2, 91), 1):
         lab.set_day(day)
         severities = lab.wait_alerts(n)
-        wait_until(lambda: "notice" not in listed(node).values(), 30, "the end of the grace period")
     assert severities == 3 * ["warning"] + 3 * ["critical"]
     assert {(a["kind"], a["subject"]) for a in lab.alerts()} == {("renewal_failing", HOST)}
     assert len({a["id"] for a in lab.alerts()}) == 6
@@ -117,13 +122,96 @@ def test_overdue_certificate_is_reported_although_no_order_fails(labs):
     node.wrap_helper(f"""read -r job; case $job in *'"job":"order"'*) {HANGS};; esac""")
     lab.set_day(77)
     lab.run().wait_state("ordering")
-    wait_ticks(node, 3)
-    assert list(listed(node).values()) == ["notice"] and not lab.alerts()
-    lab.set_day(77.1)
+    assert list(listed(node).values()) == ["warning"]
     assert lab.wait_alerts(1) == ["warning"]
     lab.set_day(82)
     assert lab.wait_alerts(2) == ["warning", "critical"]
     assert {a["kind"] for a in lab.alerts()} == {"certificate"}
+    node.end()
+    lab.set_day(91)
+    assert list(listed(lab.run()).values()) == ["critical"]
+
+
+def test_late_renewal_window_delays_the_warning(labs):
+    lab = labs()
+    node = lab.run()
+    lab.wait_shared()
+    node.end()
+    start = int(time.time()) + 79 * DAY
+    info = {"event": "renewal_info", "supported": True, "start": start, "end": start + 60, "retry_after": 3600}
+    node.wrap_helper(f"""read -r job; case $job in *'"job":"order"'*) {HANGS};; esac; echo '{json.dumps(info)}'""")
+    lab.set_day(2)
+    lab.run()
+    wait_until(lambda: node.orders()[0]["ari"], 30, "the renewal window")
+    lab.set_day(79.01)
+    node.wait_state("ordering")
+    assert not listed(node)
+    lab.set_day(79.1)
+    assert lab.wait_alerts(1) == ["warning"]
+
+
+def test_queue_of_first_orders_is_no_fault_while_it_advances(labs):
+    lab = labs()
+    node, gate = lab.nodes[0], lab.town.folder / "gate"
+    node.wrap_helper(f"""read -r job; case $job in *last.{HOST}*) {HANGS}; exit;; esac
+        for i in $(seq 600); do [ -e {gate} ] && break; sleep 0.2; done
+        exec 3<&0; mkfifo {node.folder}/$$; {{ printf '%s\\n' "$job"; exec cat <&3; }} >{node.folder}/$$ &
+        exec $HELPER <{node.folder}/$$""")
+    lab.run(hosts=f'"{HOST}", "last.{HOST}"')
+    wait_ticks(node, 2)
+    lab.set_day(0.03)
+    gate.touch()
+    wait_until(lambda: HOST not in listed(node), 60, "the first certificate")
+    wait_ticks(node, 2)
+    lab.set_day(0.06)
+    wait_ticks(node, 2)
+    assert listed(node) == {f"last.{HOST}": "notice"}
+
+
+def test_file_that_loses_a_name_is_a_fault_until_a_reload(labs):
+    lab = labs()
+    path = lab.write_certificate(HOST, 60)
+    node = lab.run(tls=files(path))
+    os.rename(lab.write_certificate("other.example", 60), path)
+    assert lab.wait_alerts(1) == ["warning"]
+    assert f"no longer covers {HOST}" in node.ask("show problems")
+    node.reload()
+    assert lab.wait_alerts(2) == ["warning", "resolved"]
+    assert listed(node, "certificate_mismatch") == {HOST: "notice"}
+
+
+def test_stored_certificate_behind_a_wider_route_is_listed_before_it_expires(labs):
+    lab, host = labs(), f"code.{HOST}"
+    node = lab.run(hosts=f'"{host}"')
+    node.wait_state("valid")
+    issued = node.served(host)
+    node.reload(tls=files(lab.write_certificate(HOST, 900, 1000)) + "acme = [];", hosts=f'"{HOST}"')
+    lab.set_day(77)
+    assert not listed(node, "certificate_mismatch")
+    node.reload(routes=', { respond = { body = "any"; }; }')
+    assert node.served(host) == issued
+    assert listed(node, "certificate_mismatch") == {host: "notice"} and not listed(node)
+    node.reload(routes=f', {{ host = "*.{HOST}"; respond = {{ body = "any"; }}; }}')
+    assert list(listed(node).values()) == ["warning"]
+
+
+def test_alert_in_a_mixed_pair_and_across_a_hot_upgrade(labs):
+    lab = labs(2)
+    old, new = lab.nodes
+    old.program = str(release.install(release.built_tree(release.LATEST), old.folder))
+    lab.run(tls=files(lab.write_certificate(HOST, 12)))
+    assert lab.wait_alerts(1) == ["warning"]
+    for n, day in enumerate((4, 5.1), 2):
+        lab.set_day(day)
+        lab.wait_alerts(n)
+    release.install(Path(AEGISLB).parent, old.folder)
+    successor = int(re.search(r"Process (\d+) has taken over", old.ask("upgrade", 60))[1])
+    try:
+        wait_ticks(new, 3)
+        lab.write_certificate(HOST, 80)
+        assert lab.wait_alerts(4) == ["warning", "critical", "critical", "resolved"]
+    finally:
+        os.kill(successor, signal.SIGTERM)
 
 
 def test_first_order_is_no_fault_for_an_hour(labs):
@@ -192,6 +280,15 @@ def test_forwarded_host_without_a_certificate(labs):
     assert f"code.{HOST}".encode() not in first.served(f"code.{HOST}")
     lab.wait_alerts(2)
     assert {a["subject"] for a in lab.alerts()} == {HOST, f"code.{HOST}"}
+
+
+def test_forwarded_host_with_acme_off_is_no_fault(labs):
+    lab = labs(2)
+    first, second = lab.nodes
+    second.changes["routes"] = ', { host = "cdn.example"; acme = false; respond = { body = "cdn"; }; }'
+    lab.run(more=f'tls_keys = "{lab.tls_key}"; vips = ( {{ address = "{VIP}/24"; interface = "eth0"; }} );')
+    wait_until(lambda: "cdn.example" in listed(first) | listed(first, "certificate_mismatch"), 60, "the host")
+    assert "cdn.example" not in listed(first)
 
 
 def test_target_that_returns_after_days_gets_each_firing_alert_once(labs):

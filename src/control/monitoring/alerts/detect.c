@@ -226,8 +226,8 @@ enum { SOURCES = sizeof(sources) / sizeof(sources[0]) };
 struct scan {
 	struct alerts *alerts;
 	size_t n[SOURCES], n_others;
-	size_t n_certificates
-		[PROBLEM_NOTICE]; /* by severity, so that warnings hide no critical one */
+	/* By severity, so that warnings hide no critical one. */
+	size_t n_certificates[PROBLEM_NOTICE];
 };
 
 /* Certificates tend to fail together. They have their own limit, to leave room for other problems. */

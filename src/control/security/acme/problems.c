@@ -63,6 +63,19 @@ bool acme_is_busy(const struct acme *a)
 	       (!acme_is_older(a->joined, 2000) || !peers_are_synced(a) || peers_go_first(a));
 }
 
+bool acme_lacks_shared_keys(const struct acme *a)
+{
+	return a && a->is_on && peers_not_sharing(a);
+}
+
+void acme_each_unused(
+	const struct acme *a, void (*visit)(void *arg, const struct cert *cert), void *arg)
+{
+	for (const struct entry *e = a ? a->entries : NULL; e; e = e->next)
+		if (e->cert && !e->is_in_use)
+			visit(arg, e->cert);
+}
+
 struct acme_source acme_source_of(const struct acme *a, const struct cert *cert)
 {
 	for (const struct entry *e = a ? a->entries : NULL; e; e = e->next)

@@ -34,7 +34,7 @@ struct certificates {
 	struct snapshot_tls *scanned;	/* the certificates that were served when the scan began */
 	struct certs_reading *readings; /* by listener slot */
 	json_t *failures; /* by listener name: why the last reading of its files failed */
-	json_t *grace;
+	json_t *survey, *grace;
 	struct mono warned;		      /* last "no certificates" warning; 0: never */
 	uint8_t secret[TICKETS_SECRET_BYTES]; /* for local tickets; not saved */
 	/* last cluster secrets */
@@ -272,6 +272,7 @@ static void serve(struct certificates *all, struct snapshot_tls *next)
 {
 	snapshot_tls_drop(all->served);
 	all->served = next;
+	json_object_clear(all->survey);
 	servers_set_tls(all->deps.servers, snapshot_tls_use(next));
 }
 
@@ -479,8 +480,10 @@ struct certificates *certificates_new(
 		randombytes_buf(all->secret, sizeof(all->secret));
 	shared_have_changed(all);
 	all->failures = json_object();
-	if (all->failures && thread_job_init(&all->scan, deps->base, scan_files, on_scanned, all) &&
-		begin(all))
+	all->survey = json_object();
+	all->grace = json_object();
+	if (all->failures && all->survey && all->grace &&
+		thread_job_init(&all->scan, deps->base, scan_files, on_scanned, all) && begin(all))
 		return all;
 	certificates_free(all);
 	return NULL;
@@ -494,6 +497,7 @@ void certificates_free(struct certificates *all)
 	if (thread_job_release(&all->scan))
 		free_scan(all);
 	json_decref(all->failures);
+	json_decref(all->survey);
 	json_decref(all->grace);
 	snapshot_tls_drop(all->served);
 	sodium_memzero(all->secret, sizeof(all->secret));
@@ -531,8 +535,7 @@ json_t *certificates_grace(const struct certificates *all)
 	return all->grace;
 }
 
-void certificates_set_grace(struct certificates *all, json_t *grace)
+json_t *certificates_survey(const struct certificates *all)
 {
-	json_decref(all->grace);
-	all->grace = grace;
+	return all->survey;
 }

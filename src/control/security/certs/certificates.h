@@ -51,10 +51,10 @@ const struct certs *certificates_of(const struct certificates *all, size_t liste
 /* Returns why a changed file of the listener with this name could not be loaded, or NULL. */
 const char *certificates_failure(const struct certificates *all, const char *listener);
 
-/* Keep the grace periods of monitoring/problem_sources/certificates.c, which are NULL at first. The second
- * function takes ownership. */
+/* Return the objects in which monitoring/problem_sources/certificates.c keeps its state. The survey is emptied
+ * whenever a set is published, which includes every reload. */
+struct json_t *certificates_survey(const struct certificates *all);
 struct json_t *certificates_grace(const struct certificates *all);
-void certificates_set_grace(struct certificates *all, struct json_t *grace);
 
 /* Returns the published set, if any. Call snapshot_tls_use() to keep it beyond this loop
  * iteration. */

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from harness.lab import SANITIZED, free_port, wait_until
+from harness.lab import SANITIZED, SLOW, free_port, wait_until
 from harness.labs.discovery_lab import NO_DNS, Discovering, node  # noqa: F401
 from harness.peers.docker_mock import Docker, container
 
@@ -219,14 +219,18 @@ def test_a_password_file_that_is_gone_keeps_no_container_away(node, docker):
 
 
 def test_a_change_that_was_refused_is_tried_again_with_the_next(node, docker):
-    logs = node.folder / "logs"
-    logs.mkdir()
-    node.conf.write_text(f'log = {{ access = "{logs}/access.log"; }};' + node.conf.read_text())
     node.begin()
-    logs.rename(logs.with_name("gone"))
+    # With the two added ones, these fill the table of servers.
+    servers = ", ".join(f'"127.0.0.2:{port}"' for port in range(1, 4095))
+    node.conf.write_text(f'backends = ( {{ name = "big"; health = "off"; servers = [{servers}]; }} );' + node.conf.read_text())
+    assert node.ctl("reload").returncode == 0
+    for name in ("big/x", "big/y"):
+        assert node.ctl("add", "server", name, "127.0.0.3:1").returncode == 0
     docker.come("web", node.page("web"), http__routers__r__rule="Host(`a.example`)")
     wait_until(lambda: "refused, nothing changed" in node.said(), what="the refusal")
-    logs.mkdir()
+    for name in ("big/x", "big/y"):
+        assert node.ctl("del", "server", name).returncode == 0
+    time.sleep(3 * SLOW)  # deleted servers leave the table at a later tick, which nothing reports
     docker.come("other", node.page("other"), http__routers__r__rule="Host(`b.example`)")
     wait_until(lambda: node.get("a.example") == "web" and node.get("b.example") == "other", 10, "both")
 

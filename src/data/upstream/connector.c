@@ -18,9 +18,9 @@ uint64_t endpoint_socket_identity(const struct config_backend *conf)
 	uint64_t hash = FNV64_START;
 
 	if (k) {
-		const uint64_t values[] = {k->idle_ms, k->interval_ms, k->count};
-
-		hash = fnv64(hash, span_of(values, sizeof(values)));
+		hash = fnv64(hash, span_of(&k->idle_ms, sizeof(k->idle_ms)));
+		hash = fnv64(hash, span_of(&k->interval_ms, sizeof(k->interval_ms)));
+		hash = fnv64(hash, span_of(&k->count, sizeof(k->count)));
 	}
 	for (size_t i = 0; i < conf->source.n; i++)
 		hash = fnv64(hash, span_of(conf->source.all[i].ip, sizeof(conf->source.all[i].ip)));

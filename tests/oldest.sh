@@ -10,7 +10,7 @@ top=$(cd "$(dirname "$0")/.." && pwd) || exit 99
 toolchain='gcc_impl_linux-64=11.4 sysroot_linux-64=2.34 kernel-headers_linux-64=5.14'
 # Where conda-forge lacks the minimum in configure.ac, this is a nearby version.
 libraries='openssl=3.0.0 libsodium=1.0.16 jansson=2.14 libidn2=2.1.1 libxcrypt=4.4.28 zlib=1.2.11 c-ares=1.18.1
-	pcre2=10.37 yaml=0.2.2 zstd=1.4.8'
+	pcre2=10.37 yaml=0.2.2 zstd=1.4.8 isa-l=2.30.0'
 # These depend on OpenSSL 1, so they cannot share an environment with the others.
 older_libraries='libevent=2.1.8 libnghttp2=1.41.0 libcurl=7.68.0'
 # The minimum is jansson 2.13, which lacks these functions.

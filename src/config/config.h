@@ -130,10 +130,13 @@ struct config_listener {
 	int default_backend; /* index into config.backends, or -1 */
 	int non_tls_backend; /* likewise, for passthrough clients that do not start TLS */
 	int source_backend;  /* passthrough: see CONFIG_SOURCE_NONE */
-	bool quic;	     /* also listen on UDP */
-	bool lacks_http3;    /* `quic` was set, but config_outdated_gnutls() has turned it off */
-	bool preserve_port;  /* connect to servers on the port that the client used */
-	bool mirror;	     /* move connections to the packet path after mirror_after_ms */
+	bool local_hosts;
+	/* With local_hosts: the HTTPS listener behind default_backend, and in that one the way back */
+	const struct config_listener *inner, *outer;
+	bool quic;	    /* also listen on UDP */
+	bool lacks_http3;   /* `quic` was set, but config_outdated_gnutls() has turned it off */
+	bool preserve_port; /* connect to servers on the port that the client used */
+	bool mirror;	    /* move connections to the packet path after mirror_after_ms */
 	uint64_t mirror_after_ms;
 	int line;
 };

@@ -15,6 +15,7 @@
 #include "config/reader/parse.h"
 #include "config/reader/text.h"
 #include "config/restart.h"
+#include "config/routing/local_hosts.h"
 #include "config/routing/nodes.h"
 #include "config/schema/acme.h"
 #include "config/schema/address.h"
@@ -395,6 +396,8 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 		config_add_discovered(r, root);
 	if (r->errors->n_errors == 0)
 		config_prepare_protection(r, root);
+	if (r->errors->n_errors == 0)
+		config_link_local_hosts(r, root);
 	if (r->errors->n_errors == 0)
 		config_acme_plan(r, root);
 	if (r->errors->n_errors == 0)

@@ -6,8 +6,8 @@
 #include "explain/forwarding.h"
 #include "explain/sample_request.h"
 #include "idna/idna.h"
+#include "runtime/local_hosts.h"
 #include "runtime/maintenance.h"
-#include "runtime/route.h"
 #include "runtime/snapshot.h"
 #include "tls/certs.h"
 #include "tls/client.h"
@@ -165,10 +165,10 @@ static void explain_pattern(
 		fprintf(out, "  priority %d\n", r->priority);
 }
 
-static void explain_stream(
-	const struct config *c, const struct config_listener *l, const struct query *q, FILE *out)
+static void explain_stream(const struct config *c, const struct snapshot *v,
+	const struct config_listener *l, const struct query *q, FILE *out)
 {
-	int route, backend = route_backend(l, span_str(q->sent), &route);
+	int route, backend = local_hosts_route(v, l, span_str(q->normal), span_str(""), &route);
 
 	explain_listener(l, l->mode == MODE_TCP ? "tcp" : "passthrough", out);
 	if (l->non_tls_backend >= 0)
@@ -190,7 +190,10 @@ static void explain_stream(
 		fprintf(out, "  no route: the client gets the TLS alert unrecognized_name (112)\n");
 		return;
 	}
-	if (route == ROUTE_NONE) {
+	if (route == ROUTE_NONE && local_hosts_take(v, l, route, span_str(q->normal))) {
+		fprintf(out, "  pattern  default_backend: the listener %s has this host\n",
+			l->inner->name);
+	} else if (route == ROUTE_NONE) {
 		fprintf(out, "  pattern  default_backend: %s\n",
 			l->mode == MODE_TCP && l->n_routes == 0 ? "every connection"
 								: "no route matches the name");
@@ -377,7 +380,7 @@ const char *explain_name_in_cluster(
 		if (l->mode == MODE_HTTP)
 			explain_http(c, v, l, &q, out);
 		else
-			explain_stream(c, l, &q, out);
+			explain_stream(c, v, l, &q, out);
 	}
 	if (c->n_listeners == 0)
 		fprintf(out, "no route: there is no listener\n");

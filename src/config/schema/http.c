@@ -413,6 +413,7 @@ static const struct config_key listener_keys[] = {
 		CONFIG_ELEMENTS(config_listener, routes, n_routes)},
 	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY_PASSTHROUGH("default_backend", "use a route without host"),
+	CONFIG_KEY_PASSTHROUGH("local_hosts", "set it on the listener that leads to this one"),
 	CONFIG_KEY_OWN("tls", config_listener, tls, config_read_tls),
 	CONFIG_KEY_NETWORKS("trusted_proxies", config_listener, trusted_proxies, "10.10.10.0/24"),
 	{.name = "client_address", .type = CONFIG_OWN, .read = read_client_address},

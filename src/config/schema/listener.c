@@ -295,6 +295,7 @@ static const struct config_key listener_keys[] = {
 		"default_backend", config_listener, default_backend, config_read_backend_name),
 	CONFIG_KEY_OWN(
 		"non_tls_backend", config_listener, non_tls_backend, config_read_backend_name),
+	CONFIG_KEY("local_hosts", CONFIG_FLAG, config_listener, local_hosts, .hides_default = true),
 	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY("preserve_port", CONFIG_FLAG, config_listener, preserve_port),
 	CONFIG_KEY("mirror", CONFIG_FLAG, config_listener, mirror),

@@ -2,7 +2,7 @@
 
 #include "config/routing/addr_set.h"
 #include "data/stream/streams.h"
-#include "runtime/route.h"
+#include "runtime/local_hosts.h"
 
 static int find_backend(const struct conn *c, const struct config_listener *l, int *ret_route)
 {
@@ -11,7 +11,8 @@ static int find_backend(const struct conn *c, const struct config_listener *l, i
 		return l->non_tls_backend;
 	}
 	/* sni_parse() has normalised the name. */
-	return route_normal(l, name_pair_sni(c->names), name_pair_alpn(c->names), ret_route);
+	return local_hosts_route(loop_snapshot(c->streams->loop), l, name_pair_sni(c->names),
+		name_pair_alpn(c->names), ret_route);
 }
 
 static bool route_allows(const struct config_route *r, const struct addr *client)

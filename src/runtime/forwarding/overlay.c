@@ -114,6 +114,19 @@ static void compare(struct comparison *c, const struct forwarding_listener *l, b
 		compare_away(c, l);
 }
 
+static void add_named(struct comparison *c, const struct forwarding_listener *l)
+{
+	const unsigned left_out = ANNOUNCED_HOST_GUARDS | ANNOUNCED_YIELDS | ANNOUNCED_NO_FORWARD;
+	int known;
+
+	for (const struct announced_route *r = NULL; (r = route_table_next(l->routes, r));)
+		if (r->pattern[0] && !(r->flags & left_out) &&
+			forwarding_may_reach(
+				c->table, c->own, l, span_str(r->pattern + (r->pattern[0] == '*'))))
+			hostmatch_add(c->result.named, span_str(r->pattern),
+				forwarding_host_rank(r->pattern), &known);
+}
+
 struct forwarding_overlay forwarding_overlay_new(
 	struct arena *a, const struct forwarding *f, const struct config_listener *own)
 {
@@ -132,5 +145,9 @@ struct forwarding_overlay forwarding_overlay_new(
 			if (!l->node->is_self && l->routes && l->has_tls == c.own->has_tls &&
 				forwarding_are_siblings(f, c.own, l))
 				compare(&c, l, is_down);
+	c.result.named = c.own && own->outer ? hostmatch_new(a) : NULL;
+	for (size_t i = 0; c.result.named && i < f->n_listeners; i++)
+		if (!f->listeners[i].node->is_self && f->listeners[i].routes)
+			add_named(&c, &f->listeners[i]);
 	return c.result;
 }

@@ -8,11 +8,17 @@
 
 enum { RANK_MATCH = 1, RANK_EXACT = 2, RANK_PATH_SHIFT = 2, RANK_HOST_SHIFT = 16 };
 
+/* Orders the patterns that match one host: none, the wildcards by their length, and the host itself. */
+static inline int32_t forwarding_host_rank(const char *pattern)
+{
+	return pattern[0] == '*' || !pattern[0] ? (int32_t)strnlen(pattern, 255) : 256;
+}
+
 /* Orders routes by host pattern, then by path, and then by the presence of a condition. The value is
  * part of the hop header. */
 static inline int32_t forwarding_rank(const struct announced_route *r)
 {
-	size_t host = r->pattern[0] == '*' || !r->pattern[0] ? strnlen(r->pattern, 255) : 256;
+	size_t host = (size_t)forwarding_host_rank(r->pattern);
 
 	return (int32_t)(host << RANK_HOST_SHIFT | strnlen(r->path, ANNOUNCED_PATH_MAX)
 							   << RANK_PATH_SHIFT) |

@@ -101,7 +101,9 @@ bool forwarding_is_spread(
 static enum forwarding_reach reach_by_failover(const struct forwarding_listener *from,
 	const struct forwarding_listener *to, const struct addr *a)
 {
-	if (!addr_ip_among(a, from->node->vips.all, from->node->vips.n) ||
+	/* A forwarded request does not pass the outer listener of `to`, so its lists must be the same. */
+	if ((to->outer_access != 0 && to->outer_access != from->outer_access) ||
+		!addr_ip_among(a, from->node->vips.all, from->node->vips.n) ||
 		!addr_ip_among(a, to->node->vips.all, to->node->vips.n) ||
 		!forwarding_binds_cover(from->binds, a) || !forwarding_binds_cover(to->binds, a))
 		return FORWARDING_UNREACHABLE;

@@ -120,6 +120,8 @@ static void add_listener(
 	uint16_t port = wire_u16(&r);
 	struct span ids = wire_bytes(&r, (size_t)wire_u8(&r) * KEY_ID_BYTES);
 	struct forwarding_addrs vips = read_vips(b->arena, &r);
+	uint64_t outer_access;
+	struct span outer;
 
 	if (r.failed)
 		return;
@@ -131,12 +133,16 @@ static void add_listener(
 		node->reads_terms = wire_u8(&r) & FORWARDING_READS_TERMS;
 		node->barred = read_vips(b->arena, &r);
 	}
+	outer_access = wire_u64(&r); /* only the part of an inner listener has more */
+	outer = wire_bytes(&r, (size_t)wire_u16(&r) * ANNOUNCED_BIND_BYTES);
 	add_conditions(b, announcement_part(l, ANNOUNCED_PART_CONDITIONS));
 	f->has_peers |= !node->is_self;
 	f->listeners[f->n_listeners] = (struct forwarding_listener){.node = node,
 		.name = arena_strdup(b->arena, l->name),
 		.has_tls = l->flags & ANNOUNCED_TLS,
-		.binds = read_addrs(b->arena, l->binds, ANNOUNCED_BIND_BYTES),
+		.is_inner = !r.failed,
+		.outer_access = r.failed ? 0 : outer_access,
+		.binds = read_addrs(b->arena, r.failed ? l->binds : outer, ANNOUNCED_BIND_BYTES),
 		.routes = read_route_table(b, announcement_part(l, ANNOUNCED_PART_ROUTES)),
 		.away = route_table_new(b->arena, announcement_part(l, ANNOUNCED_PART_AWAY))};
 	f->n_listeners++;

@@ -60,6 +60,10 @@ struct forwarding_listener {
 	const struct forwarding_node *node;
 	const char *name;
 	bool has_tls;
+	/* It is behind a listener with local_hosts, and stands for that one: `binds` are the outer
+	 * listener's, and `outer_access` is a digest of its `allow` and `deny`, or 0. */
+	bool is_inner;
+	uint64_t outer_access;
 	struct forwarding_addrs binds;
 	const struct route_table *routes;
 	const struct route_table *away; /* the routes of absent containers; may be NULL */
@@ -105,6 +109,8 @@ struct forwarding_overlay {
 	size_t n_foreign;
 	struct hostmatch
 		*is_down; /* a name -> 1 if it is foreign and none of its nodes can serve it */
+	/* For an inner listener: a name -> the forwarding_host_rank() of another node's route for it */
+	struct hostmatch *named;
 };
 
 struct forwarding {

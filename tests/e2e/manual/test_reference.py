@@ -87,6 +87,9 @@ def test_no_group_accepts_an_undocumented_key(check):
 def test_example_of_each_key_loads(check, group):
     for key, entry in GROUPS[group].items():
         assert key in keys_of(entry.example)
+        if key == "local_hosts":  # It needs a second listener, so a page has the complete file, which is loaded too.
+            assert entry.example in "".join(BLOCK.findall((TOP / "doc/reference/listeners.md").read_text()))
+            continue
         # One key alone can neither guard its status page nor use its middleware or backend.
         errors = load_errors(check, in_each_mode(entry.example, group),
                              "has no effect(?!, because no route sends)|open door(?!.*(status page|nothing uses it))")

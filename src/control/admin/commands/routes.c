@@ -55,6 +55,8 @@ static void show_stream(struct command *cmd, const struct config_listener *l)
 			any |= route->n_alpn == 0;
 		}
 	}
+	if (l->inner)
+		write_route(cmd, l, "(local hosts)", l->default_backend, NULL);
 	if (!any)
 		write_route(cmd, l,
 			l->mode == MODE_TCP && l->n_routes == 0 ? "(all connections)"

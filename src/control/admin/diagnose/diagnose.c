@@ -19,7 +19,7 @@
 #include "explain/explain.h"
 #include "explain/forwarding.h"
 #include "log/log.h"
-#include "runtime/route.h"
+#include "runtime/local_hosts.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -396,6 +396,7 @@ static void diagnose_mirroring(struct command *cmd, struct diagnosis *d)
 static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t index)
 {
 	const struct config_listener *l = &cmd->deps->process->config->listeners[index];
+	const struct snapshot *v = servers_snapshot(cmd->deps->servers);
 	int route, backend;
 
 	write_listener(cmd, l);
@@ -412,7 +413,7 @@ static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t i
 		textbuf_str(cmd->out, "  non_tls_backend: for clients that do not start TLS\n");
 		diagnose_backend(cmd, d, (unsigned)l->non_tls_backend);
 	}
-	backend = route_backend(l, span_str(d->sent), &route);
+	backend = local_hosts_route(v, l, span_str(d->normal), span_str(""), &route);
 	if (diagnose_alpn(cmd, d, l) && backend < 0)
 		return true;
 	if (backend >= 0 && l->tls)
@@ -424,6 +425,9 @@ static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t i
 	}
 	if (route >= 0)
 		textbuf_fmt(cmd->out, "  route at line %d\n", l->routes[route].line);
+	else if (local_hosts_take(v, l, route, span_str(d->normal)))
+		textbuf_fmt(cmd->out, "  default_backend: the listener %s has this host\n",
+			l->inner->name);
 	else
 		textbuf_str(cmd->out, "  default_backend: no route matches the name\n");
 	diagnose_backend(cmd, d, (unsigned)backend);

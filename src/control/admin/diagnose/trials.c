@@ -10,7 +10,7 @@
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/stats/status.h"
 #include "explain/forwarding.h"
-#include "runtime/route.h"
+#include "runtime/local_hosts.h"
 
 #include <stdlib.h>
 
@@ -221,7 +221,8 @@ static bool find_route(
 	if (l->mode == MODE_HTTP)
 		route = route_find(l, &in, &(size_t){0});
 	else
-		backend = route_backend(l, span_str(d->sent), &route);
+		backend = local_hosts_route(servers_snapshot(cmd->deps->servers), l,
+			span_str(d->normal), span_str(""), &route);
 	if (l->mode == MODE_HTTP && route >= 0) {
 		COPY(t->route.path, l->routes[route].private_path ? "" : l->routes[route].path);
 		t->is_rerouted = test_request_is_rerouted(l, &l->routes[route]);

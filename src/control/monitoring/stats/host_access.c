@@ -4,7 +4,7 @@
 #include "config/routing/addr_set.h"
 #include "config/routing/offload.h"
 #include "runtime/guards/claimed.h"
-#include "runtime/route.h"
+#include "runtime/local_hosts.h"
 #include "tls/certs.h"
 #include "tls/mtls_policy.h"
 
@@ -368,7 +368,7 @@ static void survey_stream(struct survey *s)
 	static const struct config_route not_tls = {.match_text = "not TLS"};
 	int at;
 
-	s->has_route = route_normal(l, s->host, span_str(""), &at) >= 0;
+	s->has_route = local_hosts_route(s->snapshot, l, s->host, span_str(""), &at) >= 0;
 	s->is_named = at >= 0 && l->routes[at].n_names > 0;
 	if (at >= 0)
 		s->general = route_rule(s, &l->routes[at]);

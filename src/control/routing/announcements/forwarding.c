@@ -99,7 +99,20 @@ static void put_conditions(
 		announcement_put_part(parts, ANNOUNCED_PART_CONDITIONS, span_of(start, n));
 }
 
-static void put_forwarding(const struct announcements_deps *deps, struct wire_writer *w)
+static void put_outer(struct wire_writer *w, const struct config_listener *outer)
+{
+	bool has_lists = outer->n_allow + outer->n_deny > 0;
+
+	wire_put_u64(w, has_lists ? (outer->allow_digest * 31 + outer->deny_digest) | 1 : 0);
+	wire_put_u16(w, (uint16_t)outer->n_binds);
+	for (size_t i = 0; i < outer->n_binds; i++) {
+		put_ip(w, &outer->binds[i].addr);
+		wire_put_u16(w, outer->binds[i].addr.port);
+	}
+}
+
+static void put_forwarding(const struct announcements_deps *deps, const struct config_listener *l,
+	struct wire_writer *w)
 {
 	struct forwarding_keys keys;
 
@@ -112,6 +125,8 @@ static void put_forwarding(const struct announcements_deps *deps, struct wire_wr
 	wire_put_u8(w, FORWARDING_READS_TERMS);
 	put_vips(w, deps->process->config, deps->are_vips_barred(deps->arg),
 		deps->is_anycast_barred(deps->arg));
+	if (l->outer)
+		put_outer(w, l->outer);
 	sodium_memzero(&keys, sizeof(keys));
 }
 
@@ -210,7 +225,7 @@ void announcements_put_forwarding(const struct announcements_deps *deps,
 	if (!c->cluster.name || (is_http && !c->cluster.forward))
 		return;
 	if (is_http)
-		put_forwarding(deps, &scratch);
+		put_forwarding(deps, l, &scratch);
 	else
 		put_passthrough(deps, l, &scratch);
 	parts->failed |= scratch.failed;

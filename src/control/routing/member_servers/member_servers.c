@@ -40,12 +40,14 @@ static bool is_balancer(const struct cluster_member *node)
 	return node->balancer || (node->has_digest && node->config_digest & CONFIG_DIGEST_PASSES);
 }
 
-/* If this node's own listener of that name leads to the backend, so does that of its equals. */
+/* If this node's own listener of that name leads to the backend, so does that of its equals. An inner
+ * listener has the balancer's own sites, and is no server for the rest either. */
 static bool would_loop(const struct config *c, size_t backend, const struct cluster_member *node)
 {
 	for (size_t i = 0; i < c->n_listeners; i++)
 		if (strcmp(c->listeners[i].name, c->backends[backend].members) == 0 &&
-			config_uses_backend(&c->listeners[i], (int)backend))
+			(c->listeners[i].outer ||
+				config_uses_backend(&c->listeners[i], (int)backend)))
 			return node->self || is_balancer(node) || !node->has_digest ||
 			       node->config_digest == c->digest;
 	return false;

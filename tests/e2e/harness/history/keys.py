@@ -22,6 +22,7 @@ EXCEPTIONS = {
     "acme.agree_tos": "it has one valid value",
     "acme.directory": "another CA needs an ACME server; see tests/e2e/acme",
     "backends.members": "it needs a cluster with two tiers",
+    "listeners.local_hosts": "it needs two listeners that belong together; see tests/e2e/cluster/test_local_hosts.py",
 }
 COVERED = [key for key in ENTRIES if key not in NEED_RESTART and key not in EXCEPTIONS]
 

@@ -30,10 +30,11 @@ enum import_verdict {
 struct import {
 	struct arena *arena;
 	struct conf *conf;
-	bool no_files;	    /* import_read() finds nothing; for fuzzing */
+	bool no_files;	    /* no file is found and no name resolves; for fuzzing */
 	const char **peers; /* from --peer */
 	size_t n_peers;
 	struct import_entry *entries;
+	const char *commands;			   /* lines for the report; may be NULL */
 	size_t n_entries, counts[IMPORT_VERDICTS]; /* counts include repetitions */
 };
 
@@ -63,6 +64,9 @@ const char *import_name(struct import *im, const char *text);
  * may contain any input text. Identical findings are printed once. */
 void import_report(struct import *im, enum import_verdict verdict, struct import_place at,
 	const char *fmt, ...) __attribute__((format(printf, 4, 5)));
+
+/* Adds a shell command that root must run before the switch. The caller quotes any input text. */
+void import_add_command(struct import *im, const char *command);
 
 /* Counts a line as translated, unless it is also reported as unnecessary or different. */
 void import_translated(struct import *im, struct import_place at);

@@ -57,6 +57,17 @@ void import_translated(struct import *im, struct import_place at)
 	add(im, IMPORT_TRANSLATED, at, "");
 }
 
+/* Escapes like a finding, so that a line break in a path cannot start another command. */
+void import_add_command(struct import *im, const char *command)
+{
+	size_t size = 4 * strlen(command) + 1;
+	char *safe = arena_alloc(im->arena, size);
+
+	escape_copy(safe, size, command);
+	im->commands =
+		arena_printf(im->arena, "%s    %s\n", im->commands ? im->commands : "", safe);
+}
+
 static int compare_places(const struct import_place *a, const struct import_place *b)
 {
 	int order = strcmp(a->file, b->file);
@@ -128,6 +139,11 @@ int import_finish(struct import *im, FILE *conf, FILE *report)
 	}
 	if (failed)
 		return EXIT_FAILURE;
+	if (im->commands)
+		fprintf(report,
+			"Run these commands as root, with the package installed and the old proxy "
+			"running:\n%s",
+			im->commands);
 	fprintf(report, "%zu translated, %zu unnecessary, %zu different\n",
 		counts[IMPORT_TRANSLATED], counts[IMPORT_UNNECESSARY], counts[IMPORT_DIFFERS]);
 	conf_print(im->conf, conf);

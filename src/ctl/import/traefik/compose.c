@@ -1,4 +1,4 @@
-/* Reads the flags or variables, the ports and the labels of the Traefik service in a Compose file. */
+/* Reads the Traefik service of a Compose file: its flags or variables, ports, labels and volumes. */
 #include "ctl/import/traefik/document.h"
 
 #include "traefik/pairs.h"
@@ -166,6 +166,86 @@ static void read_labels(struct flags *f, const struct node *service)
 		read_label(f, n, all);
 }
 
+/* Adds a map that only the importer reads. Returns NULL at a limit. */
+static struct node *add_map(struct flags *f, const char *key)
+{
+	struct node *map = node_add(f->source, f->root, key, NODE_MAP);
+
+	if (map)
+		map->is_taken = true;
+	return map;
+}
+
+/* Splits an entry of a map, or of a list of texts such as KEY=VALUE. Returns the key. */
+static const char *split_entry(
+	struct flags *f, const struct node *n, const char *separators, const char **ret_value)
+{
+	const char *text = interpolate(f, n->text, false);
+	size_t length = strcspn(text, separators);
+
+	*ret_value = n->key ? text : text + length + (text[length] != '\0');
+	return n->key ? n->key : arena_printf(f->source->arena, "%.*s", (int)length, text);
+}
+
+static const struct node *first_of(const struct node *service, const char *key)
+{
+	return node_child(service, key) ? node_child(service, key)->first : NULL;
+}
+
+static void read_volumes(struct flags *f, const struct node *service)
+{
+	struct node *all = add_map(f, DOCUMENT_VOLUMES);
+
+	for (const struct node *n = all ? first_of(service, "volumes") : NULL; n; n = n->next) {
+		const char *target, *source = split_entry(f, n, ":", &target);
+		size_t length;
+
+		if (n->first) {
+			source = interpolate(f, text_of(n, "source"), false);
+			target = interpolate(f, text_of(n, "target"), false);
+		}
+		length = strcspn(target, ":");
+		if (length == 0)
+			continue;
+		while (length > 0 && target[length - 1] == '/')
+			length--;
+		node_add_scalar(f->source, all,
+			arena_printf(f->source->arena, "%.*s", (int)length, target), source);
+	}
+}
+
+/* Copies what decides how Traefik's container sees names and files. */
+static void read_surroundings(
+	struct flags *f, const struct node *services, const struct node *service)
+{
+	struct node *names = add_map(f, DOCUMENT_SERVICES), *file;
+	struct node *hosts = add_map(f, DOCUMENT_EXTRA_HOSTS);
+	const char *key, *value;
+
+	for (const struct node *n = names ? services->first : NULL; n; n = n->next)
+		if (n->key)
+			node_add_scalar(f->source, names, n->key, "");
+	for (const struct node *n = hosts ? first_of(service, "extra_hosts") : NULL; n;
+		n = n->next) {
+		key = split_entry(f, n, ":=", &value);
+		node_add_scalar(f->source, hosts, key, value);
+	}
+	for (const struct node *n = first_of(service, "environment"); n; n = n->next) {
+		key = n->key ? n->key : n->text;
+		if (!text_starts(key, "CF_DNS_API_TOKEN_FILE") &&
+			!text_starts(key, "CLOUDFLARE_DNS_API_TOKEN_FILE"))
+			continue;
+		split_entry(f, n, "=", &value);
+		file = value[0] ? node_add_scalar(f->source, f->root, DOCUMENT_TOKEN_FILE, value)
+				: NULL;
+		if (file) {
+			file->is_taken = true;
+			break;
+		}
+	}
+	read_volumes(f, service);
+}
+
 static bool runs_traefik(struct flags *f, const struct node *service)
 {
 	const struct node *image = node_child(service, "image");
@@ -205,6 +285,7 @@ struct node *document_from_compose(
 	if (node_child(service, "ports") && strcmp(text_of(service, "network_mode"), "host") != 0)
 		read_ports(&f, node_child(service, "ports"));
 	read_labels(&f, service);
+	read_surroundings(&f, services, service);
 	if (services->n > 1 || node_child(service, "networks")) {
 		struct node *mark = node_add(s, f.root, "other containers", NODE_SCALAR);
 

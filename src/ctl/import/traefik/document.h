@@ -6,6 +6,12 @@
 
 /* The key of a map with the labels of Traefik's own container, without "traefik.". */
 #define DOCUMENT_OWN_LABELS "own labels"
+/* More of its Compose file: maps of the other services' names, of its volumes (target -> source) and of
+ * its extra_hosts (name -> address), and the path in CF_DNS_API_TOKEN_FILE. */
+#define DOCUMENT_SERVICES "other services"
+#define DOCUMENT_VOLUMES "own volumes"
+#define DOCUMENT_EXTRA_HOSTS "extra hosts"
+#define DOCUMENT_TOKEN_FILE "token file"
 
 /* Returns the merged files, or NULL after reporting an error. */
 struct node *document_read(struct import *im, const struct import_file *files, size_t n);

@@ -216,6 +216,26 @@ static void read_ping(struct traefik *t)
 	section_close(&s, "/ping is not served");
 }
 
+/* Keeps the address that Prometheus scrapes. The route serves no other page of the status server. */
+static void route_metrics(struct traefik *t)
+{
+	const struct entrypoint *e = entrypoint_find(t, t->metrics_entrypoint);
+
+	if (!t->prometheus || (!e && !text_eq(t->metrics_entrypoint, "traefik")))
+		return;
+	if (!listeners_is_published(t, e ? e->port : 8080)) {
+		import_report(t->im, IMPORT_NOTE, t->prometheus->at,
+			"metrics.prometheus: its port is not published; for Prometheus in a "
+			"container, set status.http.bind and allow");
+		return;
+	}
+	e = e ? e : entrypoint_add(t, "traefik", "*:8080", t->prometheus->at);
+	section_merge(
+		router_add_internal(t, e, "prometheus", "PathPrefix(`/metrics`)", t->prometheus->at)
+			->action,
+		service_action(t, "prometheus@internal", false));
+}
+
 static void apply_defaults(struct traefik *t, struct section *sections, size_t n)
 {
 	bool has_defaults = false;
@@ -269,4 +289,5 @@ void entrypoints_read(struct traefik *t)
 		section_close(&sections[i], "the default applies");
 	}
 	read_ping(t);
+	route_metrics(t);
 }

@@ -74,9 +74,11 @@ struct traefik {
 	size_t n_entrypoints, n_routers, n_services, n_middleware, n_transports, n_options;
 	struct transport transport[2]; /* the defaults for HTTP and TCP */
 	struct conf *certificates;
-	struct conf *docker; /* discovery.docker; NULL without the provider */
-	struct conf *acme;   /* NULL without a usable resolver */
-	bool uses_acme, has_api;
+	struct conf *docker;   /* discovery.docker; NULL without the provider */
+	struct conf *acme;     /* NULL without a usable resolver */
+	const char *acme_file; /* the shell's word for its acme.json; NULL: not found */
+	bool uses_acme, has_api, lacks_dns;
+	const struct node *prometheus; /* set if Traefik routes /metrics by itself */
 	const char *metrics_entrypoint;
 };
 
@@ -91,6 +93,19 @@ void services_translate(struct traefik *t);
 void middleware_translate(struct traefik *t);
 void routers_translate(struct traefik *t);
 void listeners_write(struct traefik *t);
+void commands_write(struct traefik *t);
+
+/* Returns the shell's word for one of Traefik's files, or NULL if this machine lacks it. */
+const char *commands_find_file(struct traefik *t, const char *path);
+
+/* Tests whether a host name is a container's, or does not resolve on this machine although it may
+ * in a container. */
+bool names_fail_here(struct traefik *t, const char *name);
+/* Returns the IP address that Docker gives to a name in Traefik's container, or NULL. */
+const char *names_address(struct traefik *t, const char *name);
+
+/* Tests whether clients outside Traefik's container, if it has one, can reach this port. */
+bool listeners_is_published(const struct traefik *t, unsigned port);
 
 /* Turns on the status server, which replaces Traefik's dashboard and metrics. */
 void static_enable_status(struct traefik *t);

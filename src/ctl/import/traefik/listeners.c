@@ -132,6 +132,16 @@ static const char *published_at(struct arena *a, const char *mapping, unsigned p
 		       : NULL;
 }
 
+bool listeners_is_published(const struct traefik *t, unsigned port)
+{
+	const struct node *ports = node_child(t->root, "published ports");
+
+	for (const struct node *n = ports ? ports->first : NULL; n; n = n->next)
+		if (published_at(t->arena, n->text, port))
+			return true;
+	return !ports;
+}
+
 /* Reserves an entry point's ports, so that the listeners written before it avoid them too. */
 static void reserve_ports(struct plan *p, const struct entrypoint *e)
 {

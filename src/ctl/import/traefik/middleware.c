@@ -135,16 +135,24 @@ static void report_differences(struct section *s)
 		"the header is sent as by Traefik 2; Traefik 3 ignores it");
 }
 
-/* Reports what a middleware loses when it moves from labels to the file. */
-static void report_moved(struct traefik *t, struct section *s, const struct middleware *m)
+static void check_auth_host(struct traefik *t, struct section *s)
 {
-	const char *host = strstr(traefik_string(&s->o, "forwardAuth.address"), "://");
+	const char *url = traefik_string(&s->o, "forwardAuth.address"), *host = strstr(url, "://");
 
-	if (host && !text_starts(host, "://localhost") &&
-		strcspn(host + 3, ".[") >= strcspn(host + 3, ":/?"))
+	if (!host || host[3] == '[')
+		return;
+	host = arena_printf(t->arena, "%.*s", (int)strcspn(host + 3, ":/?"), host + 3);
+	if (names_fail_here(t, host))
 		traefik_differs(&s->o, "forwardAuth.address",
-			"outside Docker, only labels resolve the names of containers; move this "
-			"middleware to the labels of that container");
+			"this name does not resolve outside Docker, and only labels can use the "
+			"names "
+			"of containers; use a published port, or set forward_auth.backend = "
+			"\"docker:SERVICE\" for a container with labels");
+}
+
+/* Reports what a middleware loses when it moves from labels to the file. */
+static void report_moved(struct traefik *t, const struct middleware *m)
+{
 	if (m->is_tcp || m->is.retry.attempts > 0 || !name_for_labels(t, m->node->key))
 		import_report(t->im, IMPORT_DIFFERS, m->node->at,
 			"middleware %s: does not fully apply to other containers; if one names it, "
@@ -192,13 +200,14 @@ static void translate(struct traefik *t, struct middleware *m)
 			"a request without X-Forwarded-For gets 403");
 	section_check(&s, m->node->first && m->node->first->key ? m->node->first->key : "*", keys);
 	report_differences(&s);
+	check_auth_host(t, &s);
 	m->steps = 1;
 	m->addresses = addresses_of(keys, has_depth);
 	m->counts = conf_find(keys, "rate_limit") || conf_find(keys, "in_flight");
 	m->to_https = strcasecmp(traefik_string(&s.o, "redirectScheme.scheme"), "https") == 0;
 	link_chain(t, &s, m, keys);
 	if (own_labels_define(m->node->key))
-		report_moved(t, &s, m);
+		report_moved(t, m);
 	if (!section_close(&s, "routers that use the middleware are closed"))
 		return;
 	m->keys = keys;

@@ -90,9 +90,6 @@ static void read_account(struct section *s, struct conf *acme)
 		traefik_note(
 			&s->o, "acme.eab.hmacencoded", "put this value in /etc/aegislb/eab.hmac");
 	}
-	traefik_note(&s->o, "acme.storage",
-		"to keep the account and certificates, set acme.import to this file's path on the "
-		"host");
 	traefik_note(&s->o, "acme.certificatesduration",
 		NULL); /* renewal follows each certificate's lifetime */
 	traefik_differs(&s->o, "acme.preferredchain", "the CA's default chain is used");
@@ -109,9 +106,26 @@ static bool is_named(const struct node *node, const char *name)
 	return false;
 }
 
+/* Returns the shell's word for the resolver's file, or NULL. Only one file can be imported. */
+static const char *read_storage(struct traefik *t, struct section *s)
+{
+	const char *path = traefik_string(&s->o, "acme.storage");
+	const char *file = commands_find_file(t, path[0] ? path : "acme.json");
+
+	if (file && (!t->acme_file || text_eq(file, t->acme_file)))
+		return file;
+	traefik_note(&s->o, "acme.storage",
+		t->acme_file ? "only the first resolver's file is imported, so these certificates "
+			       "are ordered again"
+			     : "to keep the account and certificates, set acme.import to this "
+			       "file's path on the host");
+	return t->acme_file;
+}
+
 static void read_resolver(struct traefik *t, struct node *node, bool is_needed)
 {
 	struct conf *acme = conf_new(t->arena);
+	const char *file;
 	struct section s;
 
 	if (t->acme && !is_needed) {
@@ -123,11 +137,14 @@ static void read_resolver(struct traefik *t, struct node *node, bool is_needed)
 	section_open(t->im, "certificatesResolvers", node, &s);
 	read_account(&s, acme);
 	read_challenge(&s, acme);
+	file = read_storage(t, &s);
 	if (t->acme && !conf_equal(t->acme, acme))
 		traefik_fail(&s.o, "acme", "there is only one set of ACME settings");
-	if (section_close(&s,
+	if (!section_close(&s,
 		    t->acme ? "another resolver's settings apply" : "no certificates are ordered"))
-		t->acme = acme;
+		return;
+	t->acme = acme;
+	t->acme_file = file;
 }
 
 void resolvers_read(struct traefik *t)

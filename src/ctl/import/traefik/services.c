@@ -86,7 +86,7 @@ static const char *server_key(struct balancer *b, size_t i, const char *key)
 }
 
 /* Returns the host of an address, or NULL if the address is invalid. */
-static const char *host_of(struct balancer *b, const char *key, const char *address)
+static const char *host_of(struct balancer *b, const char *address)
 {
 	const char *colon = strrchr(address, ':');
 	char name[HOSTNAME_SIZE];
@@ -100,11 +100,24 @@ static const char *host_of(struct balancer *b, const char *key, const char *addr
 		hostname_normalize(span_str(address), name) <= 0 ||
 		hostname_is_address(span_str(name)))
 		return NULL;
-	if (strcmp(name, "localhost") != 0 &&
-		(!strchr(name, '.') || strstr(name, ".docker.internal")))
-		traefik_note(&b->s->o, key,
-			"this name must resolve where aegislb runs, which may be outside Docker");
 	return arena_strdup(b->t->arena, name);
+}
+
+/* Returns the server's address outside Docker. A TLS server keeps its name, which is verified. */
+static const char *outside_docker(
+	struct balancer *b, const char *key, const char *host, const struct traefik_url *url)
+{
+	const char *ip = strcasecmp(url->scheme, "https") != 0 ? names_address(b->t, host) : NULL;
+
+	if (ip) {
+		traefik_note(&b->s->o, key, "the name is replaced by its address in Docker");
+		return arena_printf(b->t->arena, "%s%s", ip, strrchr(url->address, ':'));
+	}
+	if (names_fail_here(b->t, host))
+		traefik_differs(&b->s->o, key,
+			"outside Docker, this name does not resolve to the server; use a published "
+			"port, or give the container labels and use its backend docker:SERVICE");
+	return url->address;
 }
 
 static bool read_address(struct balancer *b, size_t i, struct traefik_url *ret)
@@ -132,7 +145,7 @@ static void read_servers(struct balancer *b)
 
 	for (size_t i = 0; read_address(b, i, &url); i++) {
 		const char *key = server_key(b, i, b->is_tcp ? "address" : "url"),
-			   *host = host_of(b, key, url.address);
+			   *host = host_of(b, url.address);
 		int64_t weight = traefik_number(o, server_key(b, i, "weight"), 1);
 		const char *name = section_unique_name(b->t->im, b->servers, host ? host : "");
 		struct conf *server = conf_group(b->servers, NULL);
@@ -149,7 +162,8 @@ static void read_servers(struct balancer *b)
 		b->hosts_differ |= strcmp(url.authority, b->first.authority) != 0;
 		b->max_weight = weight > b->max_weight ? weight : b->max_weight;
 		conf_string(server, "name", name);
-		conf_string(server, "address", url.address);
+		conf_string(
+			server, "address", host ? outside_docker(b, key, host, &url) : url.address);
 		if (weight != 1)
 			conf_int(server, "weight", weight);
 	}

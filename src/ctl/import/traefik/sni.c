@@ -57,12 +57,6 @@ static void keep_http_hosts(struct traefik *t, const struct entrypoint *e, const
 		conf_string(route, "backend", backend);
 		conf_copy(conf_list(listener, "routes"), NULL, route);
 	}
-	for (size_t i = 0; t->docker && i < contested.n; i++)
-		if (contested.items[i][0] == '*' || !contested.items[i][0])
-			import_report(t->im, IMPORT_NOTE, e->at,
-				"entry point %s: a container's host below a TCP router's wildcard "
-				"needs an sni route to the backend %s",
-				e->name, backend);
 }
 
 static void write_action(struct traefik *t, const struct entrypoint *e, const struct router *r,
@@ -121,6 +115,8 @@ void routes_write_sni(struct traefik *t, const struct entrypoint *e, const struc
 			t, e, r, inner && kind == KIND_TLS ? inner->tls : NULL, listener, route);
 		conf_copy(conf_list(listener, "routes"), NULL, route);
 	}
-	if (inner && inner->https && !is_covered(taken, ""))
+	if (inner && inner->https) {
 		conf_string(listener, "default_backend", inner->https);
+		conf_bool(listener, "local_hosts", true);
+	}
 }

@@ -63,8 +63,8 @@ static void read_log_format(struct section *s, struct conf *log)
 	if (strcasecmp(traefik_string(&s->o, "format"), "json") == 0)
 		conf_string(log, "format", "json");
 	traefik_note(&s->o, "filepath",
-		"the log goes to standard error, and its fields differ; see log.target and "
-		"log.access");
+		"the log goes to standard error, and its fields differ, so a fail2ban jail needs "
+		"aegislb's filter; see log.target and log.access");
 }
 
 static void read_logs(struct traefik *t)
@@ -98,7 +98,10 @@ static void read_status(struct traefik *t)
 {
 	struct node *api = enabled(t, "api"), *metrics = enabled(t, "metrics");
 	const struct node *entrypoint = node_find(metrics, "prometheus.entryPoint");
+	const struct node *manual = node_find(metrics, "prometheus.manualRouting");
 
+	if (!manual || strcasecmp(manual->text, "false") == 0)
+		t->prometheus = enabled(t, "metrics.prometheus");
 	t->metrics_entrypoint = entrypoint ? entrypoint->text : "traefik";
 	t->has_api = api != NULL;
 	if (api) {
@@ -109,8 +112,8 @@ static void read_status(struct traefik *t)
 	if (metrics) {
 		metrics->is_taken = true;
 		import_report(t->im, IMPORT_NOTE, metrics->at,
-			"metrics: only Prometheus is supported, at /metrics of status.http and "
-			"with other names");
+			"metrics: only Prometheus is supported, with other metric names; "
+			"status.http has them at /metrics, for local clients");
 	}
 	if (api || metrics)
 		static_enable_status(t);

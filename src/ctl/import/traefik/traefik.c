@@ -45,10 +45,11 @@ void import_traefik(struct import *im, const struct import_file *files, size_t n
 		return;
 	static_read(&t);
 	own_labels_read(&t);
-	/* Each entry point can add a redirection, `ping` one router, and each HTTP router a refusal. */
+	/* Each entry point can add a redirection, `ping` and `metrics` one router each, and each HTTP
+	 * router a refusal. */
 	t.routers = arena_array(t.arena,
 		2 * count(&t, "http.routers") + count(&t, "tcp.routers") +
-			count(&t, "entryPoints") + 1,
+			count(&t, "entryPoints") + 2,
 		sizeof(*t.routers));
 	resolvers_read(&t);
 	tls_read(&t);
@@ -62,6 +63,7 @@ void import_traefik(struct import *im, const struct import_file *files, size_t n
 		conf_copy(im->conf, "acme", t.acme);
 	if (conf_find(t.docker, "entrypoint"))
 		conf_copy(conf_group(im->conf, "discovery"), "docker", t.docker);
+	commands_write(&t);
 	ports_bind_status(im->conf, STATUS_PORT);
 	conf_keep(conf_list(im->conf, "backends"));
 	section_report_rest(im, "", t.root);

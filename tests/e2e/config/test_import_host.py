@@ -1,0 +1,186 @@
+"""What an import from Traefik takes from the machine, and the commands that its report prints for the rest."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from harness.actors import AEGISCTL
+from harness.lab import Machine, inside, ip, wait_until
+from harness.labs import traefik_lab
+from harness.labs.discovery_lab import Discovering
+from harness.labs.traefik_lab import fetch, free_ports, run_import, serving, web_container
+
+servers = traefik_lab.servers  # a fixture
+
+WEB = {"entryPoints": {"web": {"address": ":80"}}, "providers": {"file": {"filename": "dynamic.yml"}}}
+ACME = {"entryPoints": {"websecure": {"address": ":443", "http": {"tls": {"certResolver": "le"}}}},
+        "providers": {"docker": {}},
+        "certificatesResolvers": {"le": {"acme": {"storage": "/data/acme.json", "caServer": "https://127.0.0.1:9/dir",
+                                                  "dnsChallenge": {"provider": "cloudflare"}}}}}
+
+
+def compose(**service):
+    return {"services": {"proxy": {"image": "traefik:v3", **service}, "nas": {"image": "nas"}}}
+
+
+def imported(folder, **files):
+    return run_import(folder, {f"{name}.yml": json.dumps(content, indent=1) for name, content in files.items()})
+
+
+def commands(report):
+    return re.findall(r"(?m)^    (.*)", report)
+
+
+@pytest.fixture
+def machine():
+    """Has no DNS server, and no Docker bridge."""
+    machine = Machine()
+    with inside(machine):
+        yield machine
+    machine.end()
+
+
+def site(url="http://127.0.0.1:9", auth=None):
+    return {"http": {"routers": {"a": {"rule": "Host(`a.test`)", "service": "a", "middlewares": ["m"] * bool(auth)}},
+                     "services": {"a": {"loadBalancer": {"servers": [{"url": url}]}}},
+                     "middlewares": {"m": {"forwardAuth": {"address": auth}}} if auth else {}}}
+
+
+@pytest.mark.parametrize("dynamic, key", [
+    (site("http://app:80"), "servers[0].url"),
+    (site("http://host.docker.internal:8443"), "servers[0].url"),
+    (site("http://host.containers.internal:8443"), "servers[0].url"),
+    (site(auth="http://authelia:9091/api/verify"), "forwardAuth.address"),
+    (site(auth="http://authelia/"), "forwardAuth.address"),
+    (site(auth="http://host.docker.internal:9091/"), "forwardAuth.address")])
+def test_name_that_only_containers_resolve_differs(tmp_path, machine, dynamic, key):
+    result = imported(tmp_path, traefik=WEB, dynamic=dynamic)
+    assert result.returncode == 1
+    assert re.search(rf"differs: \S*{re.escape(key)}: .*does not resolve", result.stderr), result.stderr
+
+
+@pytest.mark.parametrize("host", ["localhost", "127.0.0.1", "[::1]", "auth.example.org"])
+def test_other_names_do_not_differ(tmp_path, machine, host):
+    result = imported(tmp_path, traefik=WEB, dynamic=site(f"http://{host}:9", f"http://{host}:9/"))
+    assert result.returncode == 0, result.stderr
+
+
+@pytest.mark.parametrize("has_container", [False, True])
+def test_short_name_of_this_machine_works_unless_a_container_has_it(tmp_path, machine, has_container):
+    (tmp_path / "hosts").write_text("192.0.2.7 nas\n")
+    imported(tmp_path, traefik=WEB, dynamic=site("http://nas:5000"), compose=compose())
+    result = subprocess.run(
+        ["unshare", "--mount", "sh", "-c", 'mount --bind hosts /etc/hosts && exec "$@"', "sh", AEGISCTL, "import",
+         "traefik", "traefik.yml", "dynamic.yml", *["compose.yml"] * has_container],
+        cwd=tmp_path, capture_output=True, text=True)
+    assert result.returncode == has_container, result.stderr
+
+
+@pytest.mark.parametrize("extra_hosts, address", [
+    (["host.docker.internal:host-gateway"], "172.19.0.1"), (["host.docker.internal=192.0.2.5"], "192.0.2.5"),
+    ({"host.docker.internal": "192.0.2.5"}, "192.0.2.5"), ([], "172.19.0.1")])
+def test_docker_host_becomes_its_address(tmp_path, machine, extra_hosts, address):
+    ip("link add docker0 type bridge")
+    ip("address add 172.19.0.1/16 dev docker0")
+    result = imported(tmp_path, traefik=WEB, dynamic=site("http://host.docker.internal:8443"),
+                      compose=compose(extra_hosts=extra_hosts))
+    assert result.returncode == 0, result.stderr
+    assert f'address = "{address}:8443"' in result.stdout
+
+
+def test_commands_provide_the_token_the_certificates_and_the_group(tmp_path):
+    """The commands run with stand-ins for Traefik, usermod and the package's user."""
+    data = tmp_path / "it's $(data)"
+    data.mkdir()
+    (data / "acme.json").write_text("{}")
+    result = imported(tmp_path, traefik=ACME, compose=compose(
+        volumes=["./other:/", f"./{data.name.replace('$', '$$')}:/data/:rw", "./other:/dat"]))
+    assert result.returncode == 0, result.stderr
+    assert 'import = "/etc/aegislb/acme.json"' in " ".join(result.stdout.split())
+    assert result.stderr.splitlines()[-1].endswith(" 0 different")
+    script = "\n".join(commands(result.stderr)).replace("/etc/aegislb", str(tmp_path)).replace("-o aegislb", "")
+    with subprocess.Popen([shutil.which("cat")], stdin=subprocess.PIPE, env={"CF_DNS_API_TOKEN": "a=b"}) as traefik:
+        output = subprocess.check_output(
+            ["sh", "-ec", f'pidof() {{ echo {traefik.pid}; }}; usermod() {{ echo "$@"; }}\n{script}'], cwd="/", text=True)
+    assert output == "-aG docker aegislb\n"
+    for name, content in {"acme.json": "{}", "cloudflare.token": "a=b\n"}.items():
+        assert (tmp_path / name).read_text() == content
+        assert (tmp_path / name).stat().st_mode & 0o777 == 0o600
+
+
+def test_files_in_the_container_are_read_through_its_process(tmp_path):
+    result = imported(tmp_path, traefik=ACME, compose=compose(
+        volumes=[{"type": "volume", "source": "certs", "target": "/data"}],
+        environment={"CF_DNS_API_TOKEN_FILE": "/run/secrets/cf"}))
+    assert [command.split("-o aegislb ")[1] for command in commands(result.stderr)[:2]] == [
+        "/proc/$(pidof traefik)/root/run/secrets/cf /etc/aegislb/cloudflare.token",
+        "/proc/$(pidof traefik)/root/data/acme.json /etc/aegislb/acme.json"]
+
+
+@pytest.mark.parametrize("content", [None, "", "{}"])
+def test_acme_json_is_imported_only_if_it_has_content(tmp_path, content):
+    static = json.loads(json.dumps(ACME).replace("/data", str(tmp_path)))
+    if content is not None:
+        (tmp_path / "acme.json").write_text(content)
+    result = imported(tmp_path, traefik=static)
+    assert ("/etc/aegislb/acme.json" in result.stdout) == bool(content)
+    assert any(os.fspath(tmp_path / "acme.json") in command for command in commands(result.stderr)) == bool(content)
+    assert ("set acme.import" in result.stderr) != bool(content)
+
+
+def test_plain_import_prints_no_command(tmp_path):
+    assert "command" not in imported(tmp_path, traefik=WEB, dynamic=site()).stderr.replace("command line", "")
+
+
+def test_prometheus_keeps_its_address(tmp_path):
+    ports = free_ports("http", "status")
+    result = imported(tmp_path, traefik={"entryPoints": {"metrics": {"address": f"127.0.0.1:{ports['http']}"}},
+                                         "metrics": {"prometheus": {"entryPoint": "metrics"}}})
+    assert result.returncode == 0, result.stderr
+    lb = Discovering(tmp_path)
+    lb.conf.write_text(f'state_dir = "{tmp_path}/state";' + re.sub(r"(?m)^user\b.*", "", result.stdout).replace(
+        ":8081", f":{ports['status']}").replace("http = {", f'socket = "{tmp_path}/socket"; http = {{'))
+    lb.begin()
+    try:
+        url = f"http://127.0.0.1:{ports['http']}"
+        wait_until(lambda: b"aegislb_" in subprocess.run(["curl", "-s", f"{url}/metrics"], capture_output=True).stdout,
+                   what="the metrics")
+        assert fetch(ports, "a.test/")["status"] == fetch(ports, "a.test/api/v1/bans")["status"] == 404
+    finally:
+        lb.end()
+
+
+@pytest.mark.parametrize("prometheus, ports", [({"manualRouting": True}, ["8080:8080"]), ({}, ["80:80"])])
+def test_metrics_that_traefik_does_not_publish_stay_local(tmp_path, prometheus, ports):
+    result = imported(tmp_path, traefik=WEB | {"metrics": {"prometheus": prometheus}}, dynamic=site(),
+                      compose=compose(ports=ports))
+    assert "status_page" not in result.stdout and "status.http" in result.stderr
+
+
+@pytest.mark.parametrize("name", ["*.test", "*"])
+@pytest.mark.parametrize("proxy", ["aegislb", pytest.param("traefik", marks=traefik_lab.needs_traefik)])
+def test_container_keeps_its_host_below_a_passthrough_wildcard(tmp_path, servers, proxy, name):
+    ports = free_ports("http", "https")
+    engine = servers.engine([web_container("own", servers.add("own"), "routers.own.tls=true")])
+    static = {"global": {"checkNewVersion": False, "sendAnonymousUsage": False},
+              "entryPoints": {"web": {"address": f"127.0.0.1:{ports['http']}"},
+                              "websecure": {"address": f"127.0.0.1:{ports['https']}"}},
+              "providers": {"file": {"filename": "dynamic.yml"},
+                            "docker": {"endpoint": f"tcp://127.0.0.1:{engine.port}", "network": "net"}}}
+    result = imported(tmp_path, traefik=static, dynamic={
+        "tls": {"certificates": [{"certFile": str(servers.cert), "keyFile": str(servers.key)}]},
+        "http": {"routers": {"f": {"rule": "Host(`f.example`)", "service": "noop@internal", "tls": {},
+                                   "entryPoints": ["websecure"]}}},
+        "tcp": {"routers": {"rest": {"rule": f"HostSNI(`{name}`)", "entryPoints": ["websecure"], "service": "rest",
+                                     "tls": {"passthrough": True}}},
+                "services": {"rest": {"loadBalancer": {"servers": [
+                    {"address": f"127.0.0.1:{servers.add('rest', tls=True)}"}]}}}}})
+    assert result.returncode == 0, result.stderr
+    with serving(tmp_path, result.stdout) if proxy == "aegislb" else traefik_lab.traefik(
+            tmp_path, ports, "--configfile=traefik.yml", ready=[]):
+        wait_until(lambda: fetch(ports, "https://own.test/").get("server") == "own", 90, "the container")
+        wait_until(lambda: fetch(ports, "https://other.test/").get("server") == "rest", 90, "the other names")

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 enum {
 	TABLES_BYTES = 10 << 10, /* the part of the block before the frame buffer */
@@ -100,7 +99,7 @@ static size_t find_words(const struct http2_memory *m, struct http2_word *ret)
 
 void http2_memory_pack(struct http2_memory *m)
 {
-	if (m->packed || !m->has_frames_in_tail || BUFFERS_SPARSE % getpagesize() != 0)
+	if (m->packed || !m->has_frames_in_tail)
 		return;
 	m->packed = malloc((find_words(m, NULL) + 1) * sizeof(*m->packed));
 	if (!m->packed)

@@ -3,17 +3,19 @@
 #include "base/bug.h"
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <unistd.h>
 
-enum { PAGE = 4096, SLAB_BUFFERS = 32, SPARSE_CLASS = BUFFERS_CLASSES - 1 };
+enum { UNIT = 4096, SLAB_BUFFERS = 32, SPARSE_CLASS = BUFFERS_CLASSES - 1 };
 
 /* The size classes fit, in order: a partial ClientHello; a usual ClientHello; the unsent rest of a
  * read; the largest ClientHello; the body that an HTTP/2 client may send before it gets our
  * SETTINGS; the largest head with its added headers. */
-static const size_t sizes[BUFFERS_CLASSES] = {1024, PAGE, 5 * PAGE, 9 * PAGE, 17 * PAGE,
+static const size_t sizes[BUFFERS_CLASSES] = {1024, UNIT, 5 * UNIT, 9 * UNIT, 17 * UNIT,
 	BUFFERS_LARGEST, [SPARSE_CLASS] = BUFFERS_SPARSE};
 
 static unsigned class_of(size_t size)
@@ -30,14 +32,23 @@ size_t buffers_size(size_t size)
 	return sizes[class_of(size)];
 }
 
-/* Returns the distance between the buffers of a slab. ASan's red zone keeps them page-aligned. */
+/* Returns the distance between the buffers of a slab, which includes ASan's red zone. */
 static size_t stride_of(unsigned i)
 {
-	return sizes[i] + (ASAN_ENABLED ? MIN(sizes[i], (size_t)getpagesize()) : 0);
+	size_t page = (size_t)getpagesize();
+	size_t stride = sizes[i] + (ASAN_ENABLED ? MIN(sizes[i], page) : 0);
+
+	return i == SPARSE_CLASS ? roundup(stride, page) : stride;
 }
 
-/* Grows the `slabs` and `free` arrays for one more slab. */
-static bool grow_arrays(struct buffers_class *c)
+/* Returns the number of buffers in a slab. They fill whole pages. */
+static unsigned slab_buffers(size_t stride)
+{
+	return (unsigned)MAX(SLAB_BUFFERS, (size_t)getpagesize() / stride);
+}
+
+/* Grows the `slabs` and `free` arrays for one more slab of `n` buffers. */
+static bool grow_arrays(struct buffers_class *c, size_t n)
 {
 	void **slabs = realloc(c->slabs, (c->n_slabs + 1) * sizeof(*slabs));
 	void **stack;
@@ -45,7 +56,7 @@ static bool grow_arrays(struct buffers_class *c)
 	if (!slabs)
 		return false;
 	c->slabs = slabs;
-	stack = realloc(c->free, (c->n_slabs + 1) * SLAB_BUFFERS * sizeof(*stack));
+	stack = realloc(c->free, (c->n_slabs + 1) * n * sizeof(*stack));
 	if (!stack)
 		return false;
 	c->free = stack;
@@ -54,29 +65,31 @@ static bool grow_arrays(struct buffers_class *c)
 
 static bool map_slab(struct buffers_class *c, size_t stride)
 {
+	unsigned n = slab_buffers(stride);
 	char *slab;
 
 	BUG_ON(c->n_free > 0);
-	if (!grow_arrays(c))
+	if (!grow_arrays(c, n))
 		return false;
-	slab = mmap(NULL, stride * SLAB_BUFFERS, PROT_READ | PROT_WRITE,
-		MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	slab = mmap(NULL, stride * n, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	if (slab == MAP_FAILED)
 		return false;
 	/* A huge page would make the untouched and the trimmed pages resident. */
-	madvise(slab, stride * SLAB_BUFFERS, MADV_NOHUGEPAGE);
-	asan_poison(slab, stride * SLAB_BUFFERS);
+	madvise(slab, stride * n, MADV_NOHUGEPAGE);
+	asan_poison(slab, stride * n);
 	c->slabs[c->n_slabs++] = slab;
-	for (unsigned i = 0; i < SLAB_BUFFERS; i++)
+	for (unsigned i = 0; i < n; i++)
 		c->free[i] = slab + i * stride;
-	c->n_free = c->n_cold = SLAB_BUFFERS;
+	c->n_free = c->n_cold = n;
 	return true;
 }
 
 static void unmap_slab(void *slab, size_t stride)
 {
-	asan_unpoison(slab, stride * SLAB_BUFFERS);
-	munmap(slab, stride * SLAB_BUFFERS);
+	size_t bytes = stride * slab_buffers(stride);
+
+	asan_unpoison(slab, bytes);
+	munmap(slab, bytes);
 }
 
 static inline void *take(struct buffers *b, unsigned i)
@@ -123,19 +136,86 @@ void buffers_put(struct buffers *b, void *buffer, size_t size)
 	put(b, class_of(size), buffer);
 }
 
-/* Releases the pages of idle buffers. The bottom of the stack has been unused longest. */
-static void trim_class(struct buffers_class *c, size_t size)
+static int compare_addresses(const void *a, const void *b)
 {
-	for (; c->n_cold < c->n_idle; c->n_cold++)
-		if (size % (size_t)getpagesize() == 0)
-			madvise(c->free[c->n_cold], size, MADV_DONTNEED);
+	uintptr_t x = (uintptr_t) * (void *const *)a, y = (uintptr_t) * (void *const *)b;
+
+	return (x > y) - (x < y);
+}
+
+/* Merges `n` sorted buffers into the cold entries, which stay sorted. */
+static void add_cold(struct buffers_class *c, void *const *idle, unsigned n)
+{
+	unsigned old = c->n_cold;
+
+	c->n_cold += n;
+	for (unsigned at = c->n_cold; n > 0;)
+		if (old > 0 && compare_addresses(&c->free[old - 1], &idle[n - 1]) > 0)
+			c->free[--at] = c->free[--old];
+		else
+			c->free[--at] = idle[--n];
+}
+
+/* Tests whether the `n` entries after the cold entry `i` are cold, and follow it without a gap. */
+static bool is_cold_run(const struct buffers_class *c, size_t i, size_t n, size_t stride)
+{
+	return i + n < c->n_cold && (uintptr_t)c->free[i + n] - (uintptr_t)c->free[i] == n * stride;
+}
+
+/* Releases the pages of `n` adjacent cold buffers, which start at `first`. Keeps the first or last
+ * page if a buffer that is not cold shares it. */
+static void release_run(const struct buffers_class *c, void *const *first, size_t n, size_t stride)
+{
+	void **entry = bsearch(first, c->free, c->n_cold, sizeof(*first), compare_addresses);
+	size_t page = (size_t)getpagesize(), i = (size_t)(entry - c->free);
+	char *start = *first, *end = start + n * stride;
+	size_t before = (uintptr_t)start % page, after = -(uintptr_t)end % page;
+	size_t n_before = howmany(before, stride);
+
+	start -= before;
+	end += after;
+	if (n_before > i || !is_cold_run(c, i - n_before, n_before, stride))
+		start += page;
+	if (!is_cold_run(c, i + n - 1, howmany(after, stride), stride))
+		end -= page;
+	if (start < end)
+		madvise(start, (size_t)(end - start), MADV_DONTNEED);
+}
+
+/* Makes the idle entries of a class whose buffers share pages cold. Does nothing if out of memory. */
+static void trim_shared_pages(struct buffers_class *c, size_t stride)
+{
+	unsigned n = c->n_idle - c->n_cold;
+	void **idle = malloc(n * sizeof(*idle));
+
+	if (!idle)
+		return;
+	memcpy(idle, c->free + c->n_cold, n * sizeof(*idle));
+	qsort(idle, n, sizeof(*idle), compare_addresses);
+	add_cold(c, idle, n);
+	for (unsigned first = 0, i = 1; i <= n; i++)
+		if (i == n || idle[i] != (char *)idle[i - 1] + stride) {
+			release_run(c, &idle[first], i - first, stride);
+			first = i;
+		}
+	free(idle);
+}
+
+/* Releases the pages of idle buffers. The bottom of the stack has been unused longest. */
+static void trim_class(struct buffers_class *c, size_t stride)
+{
+	if (stride % (size_t)getpagesize() == 0)
+		for (; c->n_cold < c->n_idle; c->n_cold++)
+			madvise(c->free[c->n_cold], stride, MADV_DONTNEED);
+	else if (c->n_cold < c->n_idle)
+		trim_shared_pages(c, stride);
 	c->n_idle = c->n_free;
 }
 
 void buffers_trim(struct buffers *b)
 {
 	for (unsigned i = 0; i < BUFFERS_CLASSES; i++)
-		trim_class(&b->classes[i], sizes[i]);
+		trim_class(&b->classes[i], stride_of(i));
 }
 
 void buffers_release(struct buffers *b)
@@ -144,7 +224,7 @@ void buffers_release(struct buffers *b)
 		struct buffers_class *c = &b->classes[i];
 
 		BUG_ON(c->n_free + asan_quarantine_count(&c->quarantine) !=
-			c->n_slabs * SLAB_BUFFERS);
+			c->n_slabs * slab_buffers(stride_of(i)));
 		while (c->n_slabs > 0)
 			unmap_slab(c->slabs[--c->n_slabs], stride_of(i));
 		free(c->slabs);

@@ -13,7 +13,9 @@ enum { BUFFERS_CLASSES = 7, BUFFERS_LARGEST = 24 * 4096, BUFFERS_SPARSE = 7 * 40
 struct buffers_class {
 	void **free; /* a stack, most recently used on top */
 	unsigned n_free;
-	unsigned n_cold; /* bottom entries that have no resident pages */
+	/* Bottom entries that keep no page resident. If the buffers share pages, these entries are
+	 * sorted by address, and a page is released once all its buffers are among them. */
+	unsigned n_cold;
 	unsigned n_idle; /* entries unused since the last trim */
 	void **slabs;
 	unsigned n_slabs;
@@ -30,7 +32,8 @@ void *buffers_get(struct buffers *b, size_t size, size_t *ret_size);
 void buffers_put(struct buffers *b, void *buffer, size_t size);
 
 /* Gets and returns BUFFERS_SPARSE bytes for an object that rarely uses more than its first pages.
- * These buffers never carry data, so their other pages stay untouched and cost no memory. */
+ * These buffers never carry data, so their other pages stay untouched and cost no memory.
+ * Each starts on a page boundary and shares no page, so its owner may discard it with madvise(). */
 void *buffers_get_sparse(struct buffers *b);
 void buffers_put_sparse(struct buffers *b, void *buffer);
 
@@ -40,7 +43,7 @@ size_t buffers_size(size_t size);
 /* Returns to the system the pages that were unused since the previous call. */
 void buffers_trim(struct buffers *b);
 
-/* Tests whether any free buffer still has resident pages. */
+/* Tests whether any free buffer still keeps pages resident. */
 static inline bool buffers_are_warm(const struct buffers *b)
 {
 	for (unsigned i = 0; i < BUFFERS_CLASSES; i++)

@@ -5,7 +5,6 @@
 #include <criterion/criterion.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 static struct buffers pool;
 static struct http2_memory memory;
@@ -45,11 +44,10 @@ Test(http2_memory, frames_are_built_in_the_block_behind_the_session)
 
 Test(http2_memory, packing_frees_the_pages_and_keeps_the_contents)
 {
-	uint8_t expected[5000] = {1, [2047] = 2, [4999] = 3}, is_resident[BUFFERS_SPARSE / 4096];
+	uint8_t expected[5000] = {1, [2047] = 2, [4999] = 3},
+		is_resident[BUFFERS_SPARSE / 4096] = {0};
 	uint8_t *object = mem.malloc(sizeof(expected), &memory);
 
-	if (getpagesize() != 4096)
-		cr_skip_test("needs 4 KiB pages");
 	memcpy(object, expected, sizeof(expected));
 	http2_memory_note_frame(&memory, mem.malloc(17000, &memory));
 	http2_memory_pack(&memory);
@@ -87,8 +85,6 @@ Test(http2_memory, packed_session_is_poisoned)
 {
 	uint8_t *object = mem.malloc(100, &memory), *frame = mem.malloc(17000, &memory);
 
-	if (getpagesize() != 4096)
-		cr_skip_test("needs 4 KiB pages");
 	http2_memory_note_frame(&memory, frame);
 	http2_memory_pack(&memory);
 	cr_expect(asan_is_poisoned(object) && asan_is_poisoned(frame));

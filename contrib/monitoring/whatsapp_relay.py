@@ -23,7 +23,8 @@ def send(options: argparse.Namespace, text: str) -> None:
     template = {"name": options.template, "language": {"code": options.language},
                 "components": [{"type": "body", "parameters": [{"type": "text", "text": text}]}]}
     message = {"messaging_product": "whatsapp", "to": options.to, "type": "template", "template": template}
-    headers = {"Authorization": f"Bearer {options.token_file.read_text().strip()}", "Content-Type": "application/json"}
+    token = options.token_file.read_text(encoding="utf-8-sig").strip()
+    headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
     request = urllib.request.Request(options.url, json.dumps(message).encode(), headers)
     urllib.request.urlopen(request, timeout=10).close()
 

@@ -114,21 +114,17 @@ static void reject_file(struct config_reader *r, const config_setting_t *s,
 		t->unusable ? ", " : "", path, why);
 }
 
-/* Removes the byte order mark and the blanks that editors and pasting leave. */
 static const char *read_secret(
 	struct config_reader *r, const config_setting_t *s, struct config_alert_target *t)
 {
 	char *text = arena_alloc(r->arena, SECRET_MAX + 1);
-	const char *why = config_load_secret(config_note(r, s)->path, SECRET_MAX, text);
+	const char *why =
+		config_load_secret(config_note(r, s)->path, SECRET_MAX, SECRET_TRIM_ALL, text);
 
 	if (why) {
 		reject_file(r, s, t, why, SECRET_EXPECTED);
 		return NULL;
 	}
-	text += strncmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-	text += strspn(text, " \t");
-	for (size_t n = strlen(text); n > 0 && (text[n - 1] == ' ' || text[n - 1] == '\t');)
-		text[--n] = '\0';
 	return text;
 }
 
@@ -151,7 +147,7 @@ static void load_token(
 		return;
 	if (t->type == ALERT_TELEGRAM && !(consists_of(text, WORD_BYTES ":") && strchr(text, ':')))
 		reject_file(r, s, t, "it holds no bot token", "a line such as 123456:ABC-def");
-	else if (!text[0] || !is_visible_ascii(text))
+	else if (!is_visible_ascii(text))
 		reject_file(r, s, t, "it holds no token", "one line of ASCII without spaces");
 }
 

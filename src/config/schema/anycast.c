@@ -66,7 +66,7 @@ static bool is_interface(const char *name)
 /* BIRD 2.0 has no escapes in strings. */
 static void read_password_file(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	const char *password = config_read_secret_file(r, s, PASSWORD_MAX);
+	const char *password = config_read_secret_file(r, s, PASSWORD_MAX, SECRET_TRIM_BOM);
 	struct config_neighbor *n = to;
 
 	if (!password)

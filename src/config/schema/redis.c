@@ -101,7 +101,13 @@ static void read_password_file(struct config_reader *r, const config_setting_t *
 	else if (r->running && r->running->text == r->text) /* only discovered services changed */
 		redis->password = arena_strdup(r->arena, r->running->redis.password);
 	else
-		redis->password = config_read_secret_file(r, s, WORD_MAX);
+		redis->password = config_read_secret_file(r, s, WORD_MAX, SECRET_TRIM_NOTHING);
+	/* The mark stays, because Redis may get its password from the same file. */
+	if (redis->password && text_starts(redis->password, CONFIG_SECRET_BOM))
+		config_warning(r, s,
+			"the file starts with a byte order mark (BOM), which is sent as part of "
+			"the "
+			"password; save the file as UTF-8 without a BOM");
 	if (redis->password && config_setting_get_string(s))
 		redis->password_file = config_resolve_path(r, s, config_setting_get_string(s));
 }

@@ -74,7 +74,7 @@ def test_faults_reach_the_receivers_and_whatsapp_gets_only_the_critical_one(site
 
     conf = copy("alertmanager.yml", site.folder, ("https://discord.com", f"{local}/discord"),
                 ("https://api.telegram.org", f"{local}/telegram"), (r"(group_wait|group_interval): \w+", r"\1: 1s"))
-    (site.folder / "token").write_text("secret\n")
+    (site.folder / "token").write_text("\ufeffsecret\r\n \r\n")
     run(site, "relay", sys.executable, CONTRIB / "whatsapp_relay.py", "--url", f"{local}/whatsapp/messages",
         "--token-file", site.folder / "token", "--to", "15550100", "--template", "alert")
     run(site, "alertmanager", "prometheus-alertmanager", f"--config.file={conf}",

@@ -2,6 +2,7 @@
 #include "config/acme.h"
 
 #include "base/hostname.h"
+#include "config/acme_ciphers.h"
 #include "config/config.h"
 #include "config/reader/keys.h"
 #include "config/schema/acme.h"
@@ -295,6 +296,7 @@ static void warn_uncovered(struct plan *p, size_t index)
 static void plan_listener(struct plan *p)
 {
 	const struct config_listener *l = p->listener;
+	size_t first = p->n;
 
 	p->addresses = (struct config_cert_names){0};
 	add_lists(p, listener_key(p), &l->tls->acme);
@@ -310,6 +312,7 @@ static void plan_listener(struct plan *p)
 		add(p, NULL, p->addresses);
 	for (size_t i = 0; i < l->n_routes && !p->is_full; i++)
 		warn_uncovered(p, i);
+	config_check_acme_ciphers(p->r, p->setting, l->tls, p->requests + first, p->n - first);
 }
 
 static void warn_unused_routes(const struct plan *p)

@@ -207,6 +207,40 @@ static void update_labels(struct traefik *t, const struct conf *tls)
 	}
 }
 
+static bool has_ecdsa_twin(const struct conf *ciphers, const char *suite)
+{
+	static const char rsa[] = "TLS_ECDHE_RSA_", ecdsa[] = "TLS_ECDHE_ECDSA_";
+
+	for (const struct conf *c = ciphers->first; c && text_starts(suite, rsa); c = c->next)
+		if (text_starts(c->text, ecdsa) &&
+			text_eq(c->text + strlen(ecdsa), suite + strlen(rsa)))
+			return true;
+	return false;
+}
+
+/* Returns a TLS 1.2 suite whose clients the listener can serve only with an RSA key, or NULL. */
+static const char *suite_needing_rsa(const struct conf *tls)
+{
+	const struct conf *ciphers = conf_find(tls, "ciphers");
+
+	if (!ciphers || conf_find(tls, "min_version"))
+		return NULL;
+	for (const struct conf *c = ciphers->first; c; c = c->next)
+		if (strstr(c->text, "_RSA_") && !has_ecdsa_twin(ciphers, c->text))
+			return c->text;
+	return NULL;
+}
+
+/* Without `keyType`, Traefik orders RSA keys of 4096 bits, and aegislb orders ECDSA keys. */
+static void keep_rsa_keys(struct traefik *t, const struct conf *tls)
+{
+	const char *suite = suite_needing_rsa(tls);
+
+	if (suite && conf_find(tls, "acme") && !conf_find(t->acme, "key_type"))
+		conf_comment(conf_string(t->acme, "key_type", "rsa4096"),
+			"Traefik's default. %s needs an RSA key.", suite);
+}
+
 bool tls_write(struct traefik *t, const struct entrypoint *e, enum kind kind, struct conf *listener)
 {
 	const struct tls_options *options = listener_options(t, e, kind);
@@ -226,6 +260,7 @@ bool tls_write(struct traefik *t, const struct entrypoint *e, enum kind kind, st
 		section_merge(tls, options->keys);
 		section_merge(tls, options->client);
 	}
+	keep_rsa_keys(t, tls);
 	if (t->docker)
 		update_labels(t, tls);
 	return options != NULL;

@@ -94,6 +94,22 @@ AS_IF([test "x$enable_mirror" != xno], [
 ])
 AM_CONDITIONAL([HAVE_MIRROR], [test "x$enable_mirror" = xyes])
 
+AC_ARG_WITH([isal],
+	[AS_HELP_STRING([--with-isal], [use ISA-L for gzip at the default level (default: if libisal is found)])],
+	[], [with_isal=auto])
+AS_IF([test "x$with_isal" != xno], [
+	PKG_CHECK_MODULES([ISAL], [libisal >= 2.30], [
+		AC_DEFINE([HAVE_ISAL], [1], [Define to use ISA-L for gzip at the default level])
+		DEPENDENCY_CFLAGS="$DEPENDENCY_CFLAGS $ISAL_CFLAGS"
+		LIBS="$LIBS $ISAL_LIBS"
+		with_isal=yes
+	], [
+		AS_IF([test "x$with_isal" = xyes],
+			[AC_MSG_ERROR([libisal >= 2.30 is missing; on Debian or Ubuntu: apt-get install libisal-dev])])
+		with_isal=no
+	])
+])
+
 AC_ARG_WITH([systemdsystemunitdir],
 	[AS_HELP_STRING([--with-systemdsystemunitdir=DIR], [where the systemd unit goes (default: PREFIX/lib/systemd/system)])],
 	[systemdsystemunitdir=$withval], [systemdsystemunitdir='${prefix}/lib/systemd/system'])
@@ -150,4 +166,4 @@ AC_SUBST([AX_LDFLAGS])
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT
 
-AC_MSG_NOTICE([aegislb $PACKAGE_VERSION: compiler $CC, HTTP/3 $enable_http3, mirroring $enable_mirror, unit tests $have_criterion, sanitizers $enable_sanitize])
+AC_MSG_NOTICE([aegislb $PACKAGE_VERSION: compiler $CC, HTTP/3 $enable_http3, mirroring $enable_mirror, ISA-L $with_isal, unit tests $have_criterion, sanitizers $enable_sanitize])

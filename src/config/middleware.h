@@ -70,7 +70,7 @@ struct config_compress {
 	const char **types; /* media types; * is a wildcard */
 	size_t n_types;
 	uint64_t min_length; /* bytes; responses of unknown length are compressed */
-	unsigned level;	     /* 1 … 9 */
+	unsigned level;	     /* 1 … 9, or 0 if not set */
 };
 
 #endif

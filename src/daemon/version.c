@@ -22,13 +22,19 @@
 #else
 #define MIRROR "no"
 #endif
+#ifdef HAVE_ISAL
+#define ISAL "yes"
+#else
+#define ISAL "no"
+#endif
 
 void version_print(FILE *out)
 {
 	const char *outdated = config_outdated_gnutls();
 
 	fprintf(out, "aegislb %s\n", build_version);
-	fprintf(out, "features: HTTP/3 %s, connection mirroring %s\n", HTTP3, MIRROR);
+	fprintf(out, "features: HTTP/3 %s, connection mirroring %s, ISA-L %s\n", HTTP3, MIRROR,
+		ISAL);
 	fprintf(out, "libevent %s\n", event_get_version());
 	fprintf(out, "%s\n", OpenSSL_version(OPENSSL_VERSION));
 	/* libconfig has no runtime version function. */

@@ -65,7 +65,7 @@ static const struct config_key compress_keys[] = {
 		.expected = "a list of media types such as [\"text/*\", \"application/json\"]",
 		CONFIG_ELEMENTS(config_compress, types, n_types)},
 	CONFIG_KEY_SIZE("min_length", config_compress, min_length, 0, MIN_LENGTH_MAX),
-	CONFIG_KEY_NUMBER("level", config_compress, level, 1, 9),
+	CONFIG_KEY_NUMBER("level", config_compress, level, 1, 9, .hides_default = true),
 	{0},
 };
 
@@ -93,7 +93,6 @@ static void read_compress(struct config_reader *r, const config_setting_t *s, vo
 	c->types = (const char **)(uintptr_t)default_types;
 	c->n_types = sizeof(default_types) / sizeof(default_types[0]);
 	c->min_length = 1024;
-	c->level = 4;
 	if (config_boolean(s) >= 0) {
 		c->on = config_boolean(s);
 		return;

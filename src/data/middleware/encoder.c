@@ -2,24 +2,30 @@
 
 #include "base/asan.h"
 #include "base/bug.h"
+#include "data/middleware/isal_gzip.h"
 
 #include <stdlib.h>
 #include <zlib.h>
 #include <zstd.h>
 
 enum {
-	IDLE_MAX = 4, /* kept for reuse, for each encoding */
+	IDLE_MAX = 4,	    /* kept for reuse, for each library */
+	FALLBACK_LEVEL = 4, /* the default level of zlib and zstd */
 	GZIP_WINDOW = 15 + 16,
 	GZIP_MEMORY_LEVEL = 8,
 	/* libzstd's defaults would take megabytes. Browsers accept windows up to 8 MiB (RFC 9659). */
 	WINDOW_LOG = 16,
 	TABLE_LOG = 14,
-	LEVEL_OFFSET = 3, /* the default level, 4, is zstd's level 1 */
+	LEVEL_OFFSET = 3, /* level 4 is zstd's level 1 */
 };
 
+enum library { LIBRARY_ZLIB, LIBRARY_ISAL, LIBRARY_ZSTD, LIBRARY_COUNT };
+
 struct encoder {
+	enum library library;
 	z_stream gzip;
-	ZSTD_CCtx *zstd; /* NULL: gzip */
+	struct isal_gzip *isal;
+	ZSTD_CCtx *zstd;
 	unsigned gzip_level;
 	enum encoder_mode mode;
 	size_t n_in, n_read;
@@ -32,11 +38,11 @@ struct idle_encoders {
 };
 
 struct encoder_pool {
-	struct idle_encoders gzip, zstd;
+	struct idle_encoders idle[LIBRARY_COUNT];
 	unsigned n_busy;
 };
 
-/* --- gzip --- */
+/* --- gzip from zlib --- */
 
 /* Another level needs a new state. In zlib 1.2.11, deflateParams() would write the gzip header to the
  * previous stream's output buffer. */
@@ -68,6 +74,27 @@ static enum encoder_result gzip_run(struct encoder *e, uint8_t *out, size_t room
 	e->n_read = e->n_in - z->avail_in;
 	*ret_n = room - z->avail_out;
 	return z->avail_out == 0 && result != Z_STREAM_END ? ENCODER_AGAIN : ENCODER_DONE;
+}
+
+/* --- gzip from ISA-L --- */
+
+static bool isal_start(struct encoder *e)
+{
+	if (!e->isal)
+		e->isal = isal_gzip_new();
+	if (!e->isal)
+		return false;
+	isal_gzip_start(e->isal);
+	return true;
+}
+
+static enum encoder_result isal_run(struct encoder *e, uint8_t *out, size_t room, size_t *ret_n)
+{
+	struct span in = span_of(e->in + e->n_read, e->n_in - e->n_read);
+	enum encoder_result result = isal_gzip_run(e->isal, &in, e->mode, out, room, ret_n);
+
+	e->n_read = e->n_in - in.n;
+	return result;
 }
 
 /* --- zstd --- */
@@ -110,10 +137,11 @@ static enum encoder_result zstd_run(struct encoder *e, void *out, size_t room, s
 
 /* --- the pool --- */
 
-/* Both libraries accept a state that was never created. */
+/* Each library accepts a state that was never created. */
 static void encoder_free(struct encoder *e)
 {
 	ZSTD_freeCCtx(e->zstd);
+	isal_gzip_free(e->isal);
 	deflateEnd(&e->gzip);
 	free(e);
 }
@@ -125,6 +153,7 @@ static void push_idle(struct idle_encoders *idle, struct encoder *e)
 	asan_poison(e, sizeof(*e));
 	/* LeakSanitizer must follow these pointers. */
 	asan_unpoison(&e->gzip.state, sizeof(void *));
+	asan_unpoison(&e->isal, sizeof(void *));
 	asan_unpoison(&e->zstd, sizeof(void *));
 }
 
@@ -144,18 +173,34 @@ struct encoder_pool *encoder_pool_new(void)
 void encoder_pool_free(struct encoder_pool *pool)
 {
 	BUG_ON(pool->n_busy != 0);
-	while (pool->gzip.n > 0)
-		encoder_free(pop_idle(&pool->gzip));
-	while (pool->zstd.n > 0)
-		encoder_free(pop_idle(&pool->zstd));
+	for (unsigned i = 0; i < LIBRARY_COUNT; i++)
+		while (pool->idle[i].n > 0)
+			encoder_free(pop_idle(&pool->idle[i]));
 	free(pool);
+}
+
+static enum library library_for(enum http_encoding encoding, unsigned level)
+{
+	if (encoding == HTTP_ENCODING_ZSTD)
+		return LIBRARY_ZSTD;
+	return level == ENCODER_DEFAULT_LEVEL && isal_gzip_is_built_in() ? LIBRARY_ISAL
+									 : LIBRARY_ZLIB;
+}
+
+static bool start(struct encoder *e, unsigned level, uint64_t size_bytes)
+{
+	if (e->library == LIBRARY_ISAL)
+		return isal_start(e);
+	if (level == ENCODER_DEFAULT_LEVEL)
+		level = FALLBACK_LEVEL;
+	return e->library == LIBRARY_ZSTD ? zstd_start(e, level, size_bytes) : gzip_start(e, level);
 }
 
 struct encoder *encoder_take(
 	struct encoder_pool *pool, enum http_encoding encoding, unsigned level, uint64_t size_bytes)
 {
-	bool is_zstd = encoding == HTTP_ENCODING_ZSTD;
-	struct idle_encoders *idle = is_zstd ? &pool->zstd : &pool->gzip;
+	enum library library = library_for(encoding, level);
+	struct idle_encoders *idle = &pool->idle[library];
 	struct encoder *e;
 
 	if (pool->n_busy == ENCODER_BUSY_MAX)
@@ -163,7 +208,8 @@ struct encoder *encoder_take(
 	e = idle->n > 0 ? pop_idle(idle) : calloc(1, sizeof(*e));
 	if (!e)
 		return NULL;
-	if (is_zstd ? !zstd_start(e, level, size_bytes) : !gzip_start(e, level)) {
+	e->library = library;
+	if (!start(e, level, size_bytes)) {
 		encoder_free(e);
 		return NULL;
 	}
@@ -173,7 +219,7 @@ struct encoder *encoder_take(
 
 void encoder_put(struct encoder_pool *pool, struct encoder *e)
 {
-	struct idle_encoders *idle = e->zstd ? &pool->zstd : &pool->gzip;
+	struct idle_encoders *idle = &pool->idle[e->library];
 
 	pool->n_busy--;
 	if (idle->n < IDLE_MAX)
@@ -198,5 +244,8 @@ void encoder_submit(struct encoder *e, size_t n, enum encoder_mode mode)
 
 enum encoder_result encoder_run(struct encoder *e, uint8_t *out, size_t room, size_t *ret_n)
 {
-	return e->zstd ? zstd_run(e, out, room, ret_n) : gzip_run(e, out, room, ret_n);
+	if (e->library == LIBRARY_ISAL)
+		return isal_run(e, out, room, ret_n);
+	return e->library == LIBRARY_ZSTD ? zstd_run(e, out, room, ret_n)
+					  : gzip_run(e, out, room, ret_n);
 }

@@ -1,5 +1,6 @@
-/* Streaming gzip and zstd encoders, and a worker's pool of them. An encoder takes about 270 KiB for
- * gzip and at most 600 KiB for zstd, for any level and body size. Thread: the pool's worker. */
+/* Streaming gzip and zstd encoders, and a worker's pool of them. For any level and body size, an
+ * encoder takes about 175 KiB with ISA-L, 270 KiB with zlib and at most 600 KiB with zstd.
+ * Thread: the pool's worker. */
 #ifndef DATA_MIDDLEWARE_ENCODER_H
 #define DATA_MIDDLEWARE_ENCODER_H
 
@@ -9,6 +10,8 @@
 enum {
 	ENCODER_BUSY_MAX = 64, /* in one pool, for all encodings together */
 	ENCODER_INPUT_MAX = 8192,
+	ENCODER_FLUSH_ROOM_MIN = 16, /* with less, a gzip flush can repeat its marker forever */
+	ENCODER_DEFAULT_LEVEL = 0,   /* ISA-L for gzip if the build has it, and otherwise level 4 */
 };
 
 #define ENCODER_UNKNOWN_SIZE UINT64_MAX
@@ -34,8 +37,8 @@ struct encoder_pool *encoder_pool_new(void);
 /* All encoders must have been put back. */
 void encoder_pool_free(struct encoder_pool *pool);
 
-/* Starts a stream of size_bytes of input, at a level from 1 to 9. Returns NULL if ENCODER_BUSY_MAX
- * encoders are in use, or if out of memory. */
+/* Starts a stream of size_bytes of input, at a level from 1 to 9 or ENCODER_DEFAULT_LEVEL. Returns
+ * NULL if ENCODER_BUSY_MAX encoders are in use, or if out of memory. */
 struct encoder *encoder_take(struct encoder_pool *pool, enum http_encoding encoding, unsigned level,
 	uint64_t size_bytes);
 

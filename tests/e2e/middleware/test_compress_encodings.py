@@ -2,6 +2,7 @@
 
 import functools
 import random
+import re
 import shutil
 import subprocess
 import zlib
@@ -18,6 +19,7 @@ BOTH = 'compress = { encodings = ["zstd", "gzip"]; };'
 ROUTES = {"/default": "compress = true;",
           "/gzip-first": 'compress = { encodings = ["gzip", "zstd"]; };',
           "/only": 'compress = { encodings = "zstd"; };',
+          "/four": 'compress = { encodings = ["zstd", "gzip"]; level = 4; };',
           "/fast": 'compress = { encodings = ["zstd", "gzip"]; level = 1; };',
           "/small": 'compress = { encodings = ["zstd", "gzip"]; level = 9; };'}
 BROWSER = "gzip, deflate, br, zstd"
@@ -141,16 +143,17 @@ def test_each_event_is_decodable_before_the_next_is_sent(bed, events, protocol, 
     assert decoded(client) == (sent, True)
 
 
+@each_encoding
 @each_protocol
-def test_a_truncated_response_stays_truncated_and_the_next_is_whole(bed, protocol):
-    client, server = request(bed, "zstd", protocol=protocol)
+def test_a_truncated_response_stays_truncated_and_the_next_is_whole(bed, protocol, encoding):
+    client, server = request(bed, encoding, protocol=protocol)
     server.respond(200, 5000, [TEXT])
     server.send_body(b"start")
     bed.until(lambda: client.status and decoded(client)[0], "the start")
     server.close()
     bed.until(lambda: client.eof or client.stream_reset, "the abort")
     assert decoded(client) == (b"start", False) and not payload(client)[1]
-    assert decoded(fetch(bed, "zstd")) == (BODY[:2000], True)
+    assert decoded(fetch(bed, encoding)) == (BODY[:2000], True)
 
 
 @pytest.mark.parametrize("status, header", [(200, ("content-encoding", "br")), (200, ("cache-control", "no-transform")),
@@ -172,6 +175,15 @@ def test_each_route_has_its_own_level(bed, encoding):
     assert len(small.body) < min(len(fast.body), len(again.body))
 
 
+def test_gzip_comes_from_isal_unless_the_route_has_a_level(bed):
+    has_isal = b"ISA-L yes" in subprocess.check_output([actors.AEGISLB, "--version"])
+    encoder = zlib.compressobj(4, wbits=31)
+    from_zlib = encoder.compress(BODY[:2000]) + encoder.flush()
+    assert fetch(bed, "gzip", "/four").body == from_zlib
+    assert (fetch(bed, "gzip").body != from_zlib) == has_isal
+    assert fetch(bed, "zstd").body == fetch(bed, "zstd", "/four").body
+
+
 def test_both_encodings_share_the_limit_of_a_worker(bed):
     wanted = ["zstd", "gzip"] * 32
     assert [open_stream(bed, encoding)[0].headers["content-encoding"] for encoding in wanted] == wanted
@@ -181,31 +193,41 @@ def test_both_encodings_share_the_limit_of_a_worker(bed):
 
 
 @pytest.fixture
-def website(tmp_path):
+def website(tmp_path, encoding):
     (tmp_path / "text").write_bytes(BODY * 20)  # more than the largest window that browsers accept
     (tmp_path / "index.html").write_text("""<script>const r = new XMLHttpRequest(); r.open("GET", "/text", false);
         r.send(); document.write(r.getResponseHeader("content-encoding"), " ", r.responseText.length)</script>""")
     with sites_lab(tmp_path) as lab:
         lab.nginx("root PKI;")
-        lab.configure(site=BOTH + 'paths = ({ path = "/text"; max_body = "1k"; });')
+        lab.configure(site=(BOTH if encoding == "zstd" else "compress = true;")
+                      + 'paths = ({ path = "/text"; max_body = "1k"; });')
         yield lab
 
 
-def test_curl_decodes_and_revalidates_a_path_of_a_site(website, tmp_path):
+@each_encoding
+def test_curl_decodes_and_revalidates_a_path_of_a_site(website, tmp_path, encoding):
     visit = functools.partial(website.visit, "/text", "--compressed")
     assert visit("-D", "PKI/head", "--etag-save", "PKI/etag") == 200 and website.body.encode() == BODY * 20
-    assert "content-encoding: zstd" in (tmp_path / "head").read_text()
+    assert f"content-encoding: {encoding}" in (tmp_path / "head").read_text()
     assert visit("--etag-compare", "PKI/etag") == 304
 
 
 @pytest.mark.skipif(not shutil.which("chromium"), reason="needs Chromium")
-def test_chromium_decodes_a_long_response(website, tmp_path):
+@each_encoding
+def test_chromium_decodes_a_long_response(website, tmp_path, encoding):
     page = subprocess.run(["chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
                            "--no-proxy-server", "--disable-background-networking", "--ignore-certificate-errors",
                            "--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND",
                            f"--user-data-dir={tmp_path}/profile", "--dump-dom", f"https://{website.host}/"],
                           capture_output=True, text=True, timeout=120 * SLOW).stdout
-    assert f"zstd {len(BODY) * 20}" in page
+    assert f"{encoding} {len(BODY) * 20}" in page
+
+
+def print_config(folder, compress):
+    (folder / "conf").write_text(f"""listeners = ({{ name = "web"; bind = ["127.0.0.1:8080"]; mode = "http";
+        routes = ({{ backend = "app"; compress = {compress}; }}); }});
+        backends = ({{ name = "app"; servers = ["127.0.0.1:9001"]; }});""")
+    return subprocess.run([actors.AEGISLB, "-f", folder / "conf", "--print-config"], capture_output=True, text=True)
 
 
 @pytest.mark.parametrize("value, is_valid, expected", [
@@ -214,8 +236,11 @@ def test_chromium_decodes_a_long_response(website, tmp_path):
     ('["zstd", "zstd"]', False, '"zstd" is listed twice'),
     ("[]", False, "expected a list of encodings"), ("3", False, 'expected "zstd" or "gzip"')])
 def test_the_list_is_checked_and_printed(tmp_path, value, is_valid, expected):
-    (tmp_path / "conf").write_text(f"""listeners = ({{ name = "web"; bind = ["127.0.0.1:8080"]; mode = "http";
-        routes = ({{ backend = "app"; compress = {{ encodings = {value}; }}; }}); }});
-        backends = ({{ name = "app"; servers = ["127.0.0.1:9001"]; }});""")
-    result = subprocess.run([actors.AEGISLB, "-f", tmp_path / "conf", "--print-config"], capture_output=True, text=True)
+    result = print_config(tmp_path, f"{{ encodings = {value}; }}")
     assert (result.returncode == 0) == is_valid and expected in result.stdout + result.stderr
+
+
+@pytest.mark.parametrize("value, expected", [("true", []), ("{ min_length = 0; }", []), ("{ level = 4; }", ["4"])])
+def test_a_level_is_printed_only_if_it_is_set(tmp_path, value, expected):
+    result = print_config(tmp_path, value)
+    assert result.returncode == 0 and re.findall(r"\blevel = (\d+);", result.stdout) == expected

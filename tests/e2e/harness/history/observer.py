@@ -95,6 +95,8 @@ class Visitor:
         content = self.file.read(int(fields.get("content-length", 0)))
         while "transfer-encoding" in fields and (chunk := self.file.read(int(self.file.readline(), 16) + 2)[:-2]):
             content += chunk
+        if fields.get("content-encoding") == "gzip":  # ISA-L's output can differ between processes
+            content = zlib.decompressobj(31).decompress(content)
         if fields.get("connection") == "close":
             self.__exit__()
         return status, headers, content

@@ -328,6 +328,7 @@ Test(config_http, compress_is_a_flag_or_a_group)
 
 	cr_expect(r[0].middleware->compress.on);
 	cr_expect_eq(r[0].middleware->compress.min_length, 1024);
+	cr_expect_eq(r[0].middleware->compress.level, 0);
 	cr_expect_str_eq(r[0].middleware->compress.types[0], "text/*");
 	cr_expect(r[1].middleware->compress.on);
 	cr_expect_eq(r[1].middleware->compress.n_types, 1);

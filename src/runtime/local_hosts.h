@@ -12,7 +12,8 @@ struct snapshot;
 bool local_hosts_take(
 	const struct snapshot *v, const struct config_listener *l, int route, struct span normal);
 
-/* Does what route_normal() does, and sends the inner listener's hosts to default_backend. */
+/* Does what route_normal() does, and sends the inner listener's hosts to default_backend. A route with
+ * `allow` or `deny` stays in *ret_route, so that its lists apply to those hosts too. */
 static inline int local_hosts_route(const struct snapshot *v, const struct config_listener *l,
 	struct span normal, struct span alpn, int *ret_route)
 {
@@ -20,7 +21,8 @@ static inline int local_hosts_route(const struct snapshot *v, const struct confi
 
 	if (!l->inner || *ret_route == ROUTE_NONE || !local_hosts_take(v, l, *ret_route, normal))
 		return backend;
-	*ret_route = ROUTE_NONE;
+	if (l->routes[*ret_route].n_allow + l->routes[*ret_route].n_deny == 0)
+		*ret_route = ROUTE_NONE;
 	return l->default_backend;
 }
 

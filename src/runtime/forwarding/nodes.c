@@ -50,7 +50,8 @@ enum forwarding_reach forwarding_reach_route(const struct forwarding *f,
 
 	if (reach == FORWARDING_UNREACHABLE && config_route_has_nodes(r) &&
 		!config_route_leaves_out(r, to->node->name) &&
-		to->has_tls == a->listener->has_tls && strcmp(to->name, a->listener->name) == 0)
+		!forwarding_skips_lists(a->listener, to) && to->has_tls == a->listener->has_tls &&
+		strcmp(to->name, a->listener->name) == 0)
 		return FORWARDING_REACHABLE;
 	return reach;
 }

@@ -101,8 +101,7 @@ bool forwarding_is_spread(
 static enum forwarding_reach reach_by_failover(const struct forwarding_listener *from,
 	const struct forwarding_listener *to, const struct addr *a)
 {
-	/* A forwarded request does not pass the outer listener of `to`, so its lists must be the same. */
-	if ((to->outer_access != 0 && to->outer_access != from->outer_access) ||
+	if (forwarding_skips_lists(from, to) ||
 		!addr_ip_among(a, from->node->vips.all, from->node->vips.n) ||
 		!addr_ip_among(a, to->node->vips.all, to->node->vips.n) ||
 		!forwarding_binds_cover(from->binds, a) || !forwarding_binds_cover(to->binds, a))
@@ -141,7 +140,7 @@ enum forwarding_reach forwarding_reach(const struct forwarding *f,
 	enum forwarding_reach worst = FORWARDING_REACHABLE, reach;
 	bool has_front = false;
 
-	if (to->has_tls != a->listener->has_tls)
+	if (to->has_tls != a->listener->has_tls || forwarding_skips_lists(a->listener, to))
 		return FORWARDING_UNREACHABLE;
 	/* The client may have come through any of several balancer listeners, so each must lead to
 	 * `to`. */

@@ -35,6 +35,13 @@ enum forwarding_reach {
 	FORWARDING_REACHABLE,
 };
 
+/* Tests whether a request would skip the address lists of the outer listener of `to`. */
+static inline bool forwarding_skips_lists(
+	const struct forwarding_listener *from, const struct forwarding_listener *to)
+{
+	return to->outer_access != 0 && to->outer_access != from->outer_access;
+}
+
 /* Finds out whether the client could reach a normalized host on another node's listener. With
  * `is_own_route`, the client's listener has the request's route too. */
 enum forwarding_reach forwarding_reach(const struct forwarding *f,

@@ -61,7 +61,7 @@ struct forwarding_listener {
 	const char *name;
 	bool has_tls;
 	/* It is behind a listener with local_hosts, and stands for that one: `binds` are the outer
-	 * listener's, and `outer_access` is a digest of its `allow` and `deny`, or 0. */
+	 * listener's, and `outer_access` is a digest of its and its routes' address lists, or 0. */
 	bool is_inner;
 	uint64_t outer_access;
 	struct forwarding_addrs binds;

@@ -13,15 +13,15 @@ from harness.peers.docker_mock import Docker
 
 ENVIRONMENT = {"running_as_root", "descriptors_low", "memory_lock_limit", "cluster", "certificate"}
 FRONT = """, {{ name = "web.sni"; bind = "*:443"; default_backend = "inner"; {keys}
-                routes = ( {{ sni = {names}; backend = "nodes"; }} ); }}"""
+                routes = ( {{ sni = {names}; backend = "nodes"; {lists} }} ); }}"""
 BACKENDS = """, { name = "nodes"; members = "web"; proxy_protocol = "v2"; },
               { name = "inner"; proxy_protocol = "v2"; health = { type = "none"; }; servers = ["127.0.0.2:10443"]; }"""
-NODE = "aegis-01"
+NODE, OTHERS = "aegis-01", 'allow = ["192.0.2.0/24"];'
 LISTED = f'servers = ( {{ name = "{NODE}"; address = "10.10.10.103:443"; }} )'
 
 
-def front(keys="local_hosts = true;", names=("*.aegisagent.ai",)):
-    return FRONT.format(keys=keys, names=json.dumps(names))
+def front(keys="local_hosts = true;", names=("*.aegisagent.ai",), lists=""):
+    return FRONT.format(keys=keys, lists=lists, names=json.dumps(names))
 
 
 @pytest.fixture
@@ -141,14 +141,21 @@ def test_container_cannot_take_a_protected_host(labs):
         assert lab.get(B).result == 401
 
 
-def test_peer_does_not_bypass_the_allow_list_of_the_port(labs):
-    lab = labs()
+@pytest.mark.parametrize("own", ["", route(C, 'nodes = ["lb-01"];')], ids=["container", "nodes"])
+@pytest.mark.parametrize("options", [dict(keys=f"local_hosts = true; {OTHERS}"), dict(lists=OTHERS)],
+                         ids=["listener", "route"])
+def test_allow_list_of_the_outer_listener_holds_on_both_balancers(labs, options, own):
+    lab = labs(own)
     first, second, _ = lab.nodes
-    run(first, C)
+    if not own:
+        run(first, C)
     move(lab, second)
     expect(lab, C, first.name)
-    first.reload(listeners=front('local_hosts = true; allow = ["192.0.2.0/24"];'))
-    expect(lab, C, 404)
+    first.reload(listeners=front(**options))
+    expect(lab, C, 503 if own else 404)
+    move(lab, first)
+    with pytest.raises(OSError):
+        lab.get(C)
 
 
 VALID = """

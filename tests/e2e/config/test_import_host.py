@@ -92,6 +92,17 @@ def test_docker_host_becomes_its_address(tmp_path, machine, extra_hosts, address
     assert f'address = "{address}:8443"' in result.stdout
 
 
+@pytest.mark.parametrize("dynamic", [site("https://pve.lan:8006"), site(auth="http://pve.lan:9091/")])
+def test_extra_host_that_must_keep_its_name_differs(tmp_path, machine, dynamic):
+    result = imported(tmp_path, traefik=WEB, dynamic=dynamic, compose=compose(extra_hosts=["pve.lan:192.0.2.7"]))
+    assert result.returncode == 1 and "does not resolve" in result.stderr
+
+
+def test_socket_proxy_needs_no_docker_group(tmp_path):
+    result = imported(tmp_path, traefik=ACME | {"providers": {"docker": {"endpoint": "tcp://socket-proxy:2375"}}})
+    assert "discovery" in result.stdout and "usermod" not in result.stderr
+
+
 def test_commands_provide_the_token_the_certificates_and_the_group(tmp_path):
     """The commands run with stand-ins for Traefik, usermod and the package's user."""
     data = tmp_path / "it's $(data)"
@@ -112,10 +123,11 @@ def test_commands_provide_the_token_the_certificates_and_the_group(tmp_path):
         assert (tmp_path / name).stat().st_mode & 0o777 == 0o600
 
 
-def test_files_in_the_container_are_read_through_its_process(tmp_path):
+@pytest.mark.parametrize("volume", [{"type": "volume", "source": "certs", "target": "/data"}, "~/le:/data",
+                                    "${SET_IN_DOT_ENV}/le:/data"])
+def test_files_in_the_container_are_read_through_its_process(tmp_path, volume):
     result = imported(tmp_path, traefik=ACME, compose=compose(
-        volumes=[{"type": "volume", "source": "certs", "target": "/data"}],
-        environment={"CF_DNS_API_TOKEN_FILE": "/run/secrets/cf"}))
+        volumes=[volume], environment={"CF_DNS_API_TOKEN_FILE": "/run/secrets/cf"}))
     assert [command.split("-o aegislb ")[1] for command in commands(result.stderr)[:2]] == [
         "/proc/$(pidof traefik)/root/run/secrets/cf /etc/aegislb/cloudflare.token",
         "/proc/$(pidof traefik)/root/data/acme.json /etc/aegislb/acme.json"]
@@ -141,6 +153,7 @@ def test_prometheus_keeps_its_address(tmp_path):
     result = imported(tmp_path, traefik={"entryPoints": {"metrics": {"address": f"127.0.0.1:{ports['http']}"}},
                                          "metrics": {"prometheus": {"entryPoint": "metrics"}}})
     assert result.returncode == 0, result.stderr
+    assert '"192.168.0.0/16"' in result.stdout and "private networks" in result.stderr
     lb = Discovering(tmp_path)
     lb.conf.write_text(f'state_dir = "{tmp_path}/state";' + re.sub(r"(?m)^user\b.*", "", result.stdout).replace(
         ":8081", f":{ports['status']}").replace("http = {", f'socket = "{tmp_path}/socket"; http = {{'))
@@ -154,7 +167,8 @@ def test_prometheus_keeps_its_address(tmp_path):
         lb.end()
 
 
-@pytest.mark.parametrize("prometheus, ports", [({"manualRouting": True}, ["8080:8080"]), ({}, ["80:80"])])
+@pytest.mark.parametrize("prometheus, ports", [({"manualRouting": True}, ["8080:8080"]), ({}, ["80:80"]),
+                                               ({}, None)])
 def test_metrics_that_traefik_does_not_publish_stay_local(tmp_path, prometheus, ports):
     result = imported(tmp_path, traefik=WEB | {"metrics": {"prometheus": prometheus}}, dynamic=site(),
                       compose=compose(ports=ports))

@@ -1,6 +1,8 @@
 /* Announces what other members need in order to forward requests, and builds the workers' table from
  * their announcements (doc/internals/protocol.md#forwarded-requests). */
+#include "config/digest.h"
 #include "config/discovery.h"
+#include "config/middleware/type.h"
 #include "config/routing/condition_wire.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/problems/problems.h"
@@ -99,11 +101,30 @@ static void put_conditions(
 		announcement_put_part(parts, ANNOUNCED_PART_CONDITIONS, span_of(start, n));
 }
 
+/* Returns a digest of the address lists of a listener and its routes, or 0 if there are none. */
+static uint64_t digest_of_lists(const struct config_listener *l)
+{
+	uint64_t sum = l->allow_digest * 31 + l->deny_digest;
+	bool has_lists = l->n_allow + l->n_deny > 0;
+
+	for (const struct config_route *r = l->routes;
+		r < l->routes + l->n_routes - l->n_discovered; r++) {
+		uint64_t names = 1;
+
+		if (r->n_allow + r->n_deny == 0)
+			continue;
+		has_lists = true;
+		for (size_t i = 0; i < r->n_names; i++)
+			names += config_hash("sni", r->names[i]) << 1;
+		sum += names * (config_digest_networks(r->allow, r->n_allow) * 31 +
+				       config_digest_networks(r->deny, r->n_deny));
+	}
+	return has_lists ? sum | 1 : 0;
+}
+
 static void put_outer(struct wire_writer *w, const struct config_listener *outer)
 {
-	bool has_lists = outer->n_allow + outer->n_deny > 0;
-
-	wire_put_u64(w, has_lists ? (outer->allow_digest * 31 + outer->deny_digest) | 1 : 0);
+	wire_put_u64(w, digest_of_lists(outer));
 	wire_put_u16(w, (uint16_t)outer->n_binds);
 	for (size_t i = 0; i < outer->n_binds; i++) {
 		put_ip(w, &outer->binds[i].addr);

@@ -108,6 +108,6 @@ void commands_write(struct traefik *t)
 		import_add_command(
 			t->im, arena_printf(t->arena, INSTALL " %s " ACME_COPY, t->acme_file));
 	}
-	if (docker && !conf_find(docker, "socket"))
+	if (docker && t->has_docker_socket)
 		import_add_command(t->im, "usermod -aG docker aegislb");
 }

@@ -204,6 +204,8 @@ static void read_volumes(struct flags *f, const struct node *service)
 			source = interpolate(f, text_of(n, "source"), false);
 			target = interpolate(f, text_of(n, "target"), false);
 		}
+		if ((n->first ? text_of(n, "source") : n->text)[0] == '$')
+			source = ""; /* the variable may be set in .env, which is not read */
 		length = strcspn(target, ":");
 		if (length == 0)
 			continue;

@@ -6,7 +6,7 @@
 
 /* The key of a map with the labels of Traefik's own container, without "traefik.". */
 #define DOCUMENT_OWN_LABELS "own labels"
-/* More of its Compose file: maps of the other services' names, of its volumes (target -> source) and of
+/* More of its Compose file: maps of the other services' names, of its volumes (target -> source, if known) and of
  * its extra_hosts (name -> address), and the path in CF_DNS_API_TOKEN_FILE. */
 #define DOCUMENT_SERVICES "other services"
 #define DOCUMENT_VOLUMES "own volumes"

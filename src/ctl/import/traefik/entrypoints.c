@@ -216,24 +216,34 @@ static void read_ping(struct traefik *t)
 	section_close(&s, "/ping is not served");
 }
 
-/* Keeps the address that Prometheus scrapes. The route serves no other page of the status server. */
+/* Keeps the address that Prometheus scrapes. The route serves no other page of the status server. Only
+ * private networks get it, because the files may not show that Traefik's port was closed to others. */
 static void route_metrics(struct traefik *t)
 {
 	const struct entrypoint *e = entrypoint_find(t, t->metrics_entrypoint);
+	struct router *r;
 
-	if (!t->prometheus || (!e && !text_eq(t->metrics_entrypoint, "traefik")))
+	if (!t->prometheus)
 		return;
-	if (!listeners_is_published(t, e ? e->port : 8080)) {
+	if (!e && text_eq(t->metrics_entrypoint, "traefik") &&
+		node_child(t->root, "published ports") && listeners_is_published(t, 8080))
+		e = entrypoint_add(t, "traefik", "*:8080", t->prometheus->at);
+	if (!e || !listeners_is_published(t, e->port)) {
 		import_report(t->im, IMPORT_NOTE, t->prometheus->at,
-			"metrics.prometheus: its port is not published; for Prometheus in a "
-			"container, set status.http.bind and allow");
+			"metrics.prometheus: its entry point is not defined or not published; for "
+			"Prometheus on another host or in a container, set status.http.bind and "
+			"allow");
 		return;
 	}
-	e = e ? e : entrypoint_add(t, "traefik", "*:8080", t->prometheus->at);
-	section_merge(
-		router_add_internal(t, e, "prometheus", "PathPrefix(`/metrics`)", t->prometheus->at)
-			->action,
-		service_action(t, "prometheus@internal", false));
+	r = router_add_internal(t, e, "prometheus", "PathPrefix(`/metrics`)", t->prometheus->at);
+	section_merge(r->action, service_action(t, "prometheus@internal", false));
+	section_add_keys(r->action,
+		"allow = [\"127.0.0.0/8\", \"10.0.0.0/8\", \"100.64.0.0/10\", \"172.16.0.0/12\", "
+		"\"192.168.0.0/16\", \"::1\", \"fc00::/7\"];");
+	import_report(t->im, IMPORT_NOTE, t->prometheus->at,
+		"metrics.prometheus: entry point %s keeps /metrics, for clients in private "
+		"networks",
+		e->name);
 }
 
 static void apply_defaults(struct traefik *t, struct section *sections, size_t n)

@@ -78,6 +78,7 @@ struct traefik {
 	struct conf *acme;     /* NULL without a usable resolver */
 	const char *acme_file; /* the shell's word for its acme.json; NULL: not found */
 	bool uses_acme, has_api, lacks_dns;
+	bool has_docker_socket;	       /* Traefik uses the socket itself, and no proxy */
 	const struct node *prometheus; /* set if Traefik routes /metrics by itself */
 	const char *metrics_entrypoint;
 };

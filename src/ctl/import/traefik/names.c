@@ -28,7 +28,8 @@ static bool resolves(struct traefik *t, const char *name)
 
 bool names_fail_here(struct traefik *t, const char *name)
 {
-	if (node_child(node_child(t->root, DOCUMENT_SERVICES), name))
+	if (node_child(node_child(t->root, DOCUMENT_SERVICES), name) ||
+		node_child(node_child(t->root, DOCUMENT_EXTRA_HOSTS), name))
 		return true;
 	if (strcasecmp(name, "localhost") == 0 ||
 		(strpbrk(name, ".:") && !names_docker_host(name) &&

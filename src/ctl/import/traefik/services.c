@@ -114,9 +114,11 @@ static const char *outside_docker(
 		return arena_printf(b->t->arena, "%s%s", ip, strrchr(url->address, ':'));
 	}
 	if (names_fail_here(b->t, host))
-		traefik_differs(&b->s->o, key,
-			"outside Docker, this name does not resolve to the server; use a published "
-			"port, or give the container labels and use its backend docker:SERVICE");
+		import_report(b->t->im, IMPORT_DIFFERS, section_place(b->s, key),
+			"%s.%s: outside Docker, this name does not resolve to the server; use a "
+			"published port, or give the container labels and use its backend "
+			"docker:SERVICE",
+			b->s->o.prefix, key);
 	return url->address;
 }
 

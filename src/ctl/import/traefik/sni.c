@@ -111,6 +111,12 @@ void routes_write_sni(struct traefik *t, const struct entrypoint *e, const struc
 					r->name);
 			taken = earlier; /* other protocols remain for later routers */
 		}
+		if (t->docker && inner && inner->https && conf_find(r->action, "allow") &&
+			(r->has_sni_wildcard || !conf_find(route, "sni")))
+			import_report(t->im, IMPORT_DIFFERS, r->at,
+				"router %s: its allow list also applies to the hosts of containers "
+				"that it matches",
+				r->name);
 		write_action(
 			t, e, r, inner && kind == KIND_TLS ? inner->tls : NULL, listener, route);
 		conf_copy(conf_list(listener, "routes"), NULL, route);

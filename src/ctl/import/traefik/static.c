@@ -143,12 +143,14 @@ static void read_endpoint(struct section *s, struct conf *docker)
 static void read_docker(struct traefik *t, struct node *node)
 {
 	struct conf *docker = conf_new(t->arena);
-	const char *rule;
+	const char *rule, *endpoint;
 	struct section s;
 	bool is_exposed;
 
 	section_open(t->im, "providers", node, &s);
 	read_endpoint(&s, docker);
+	endpoint = traefik_string(&s.o, "endpoint");
+	t->has_docker_socket = !endpoint[0] || text_ends(endpoint, "/run/docker.sock");
 	section_copy_string(&s, "network", docker, "network");
 	is_exposed = traefik_flag(&s.o, "exposedbydefault", true);
 	if (is_exposed)

@@ -9,7 +9,7 @@ from harness import release
 from harness.debian import CACHE, SOURCE, SUITE, chroot, debootstrap, require, run
 
 PACKAGES = """systemd systemd-sysv dbus iproute2 nftables procps curl ca-certificates python3 busybox-static
-    nginx knot bind9-dnsutils bird2
+    nginx knot bind9-dnsutils bird2 fail2ban python3-systemd
     docker.io docker-cli podman crun netavark novnc websockify tigervnc-standalone-server x11-xserver-utils
     xterm xfonts-base""".split()
 
@@ -32,6 +32,7 @@ def base_system():
         echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/unsafe-io
         apt-get -q update && apt-get -q -y install --no-install-recommends {packages} && apt-get clean
         systemctl disable docker.service docker.socket containerd.service nginx.service knot.service bird.service
+        systemctl disable fail2ban.service
         systemctl mask apt-daily.timer apt-daily-upgrade.timer console-getty.service
         rm -f /usr/sbin/policy-rc.d /var/lib/man-db/auto-update && : >/etc/machine-id""")
     return partial.rename(root)

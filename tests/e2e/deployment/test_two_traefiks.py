@@ -16,7 +16,9 @@ from harness.lab import wait_until
 from harness.labs.acme_lab import Cloudflare
 from harness.labs.installed_lab import join_tokens
 
-BEFORE = ["301", "200", "301", "200", "200", "403", "200", "200"]
+BEFORE = ["301", "200", "200", "301", "200", "200", "403", "200", "200", "200", "200"]
+OWN_SITES = ("git.rbnk.uk", "blog.example.net")
+CONF = "/etc/aegislb.conf"
 
 
 def blocks(text):
@@ -24,20 +26,20 @@ def blocks(text):
 
 
 class Reader:
-    """Follows the chapter, and changes only the tokens and the URLs of the CA and of Cloudflare."""
+    """Follows the chapter, and changes only the tokens, Cloudflare's URL and the way to copy files."""
 
     def __init__(self, site):
         self.site, self.text = site, (image.SOURCE / "doc/two-traefiks.md").read_text()
         self.machines = {machine.name: machine for machine in site.machines}
         self.unused = set(blocks(self.text))
-        self.changes = {"agree_tos = true;": f'agree_tos = true; directory = "{site.ca.directory}";',
-                        '"cloudflare";': f'"cloudflare"; api_url = "{site.cloudflare.url}";'}
+        self.changes = {">/root/imported.conf": f""">/root/imported.conf
+            sed -i 's|provider *= "cloudflare";|& api_url = "{site.cloudflare.url}";|' /root/imported.conf"""}
         (self.script,) = self.part(1, "check")
         self.before = self.latest = None
 
     def part(self, heading, name):
         """Returns the blocks of a section's "step", "check" or "back"."""
-        section = self.text.split(f"\n## {heading}")[1].split("\n## ")[0]
+        section = re.split(r"\n##+ ", self.text.split(f"## {heading}")[1])[0]
         found = blocks(re.split(r"\*\*(?:Check|Way back):", section)[("step", "check", "back").index(name)])
         self.unused -= set(found)
         return found
@@ -50,23 +52,40 @@ class Reader:
     def run(self, names, script):
         if names == "the Proxmox host":
             return self.site.on_gateway(script)
-        script = f"cd; CF_DNS_API_TOKEN={Cloudflare.TOKEN}\n{self.adapt(script)}"
+        if remote := re.search(r"ssh (\S+) (tar .*) \| ", script):
+            source = next(machine for machine in self.site.machines if machine.address == remote[1])
+            source.run(f"{remote[2]} >/root/files.tar")
+            self.machines[names].path("/root/files.tar").write_bytes(source.path("/root/files.tar").read_bytes())
+            script = script.replace(remote[0], "</root/files.tar ")
+        script = f"cd\n{self.adapt(script)}"
         output = "".join(on_each(re.split(", | and ", names), lambda name: self.machines[name].run(script)))
         print(f"{names}: {script}{'' if 'apt ' in script else output}")
+        if "aegisctl import" in script:
+            self.run(names, "\n".join(re.findall(r"(?m)^    (.*)", output)) + "\ncat imported.conf")
         if "cluster init" in script:
             self.changes |= {f"{role.upper()}_TOKEN": token for role, token in join_tokens(output).items()}
             self.changes[re.search(".*cluster init.*", script)[0]] = ""
         return output
 
+    def edit(self, machine, pattern, replacement):
+        text, count = re.subn(pattern, replacement, machine.run(f"cat {CONF}"), count=1)
+        assert count == 1, text
+        machine.write(CONF, text)
+
     def follow(self, step, part="step", on=None):
+        output = ""
         for block in self.part(step, part):
-            if file := re.match(r"# (/\S+) on (\S+)", block):
-                self.machines[file[2]].write(file[1], self.adapt(block))
+            if block.startswith(f"# in {CONF} on lb-01"):
+                self.check()  # only the backend node has restarted
+                time.sleep(5)
+                assert self.outside() == self.before
+                self.edit(self.machines["lb-01"], r'(?ms)^    {\n *name *= "aegis";.*?^    }', block.rstrip())
                 continue
             assert block.startswith("# On "), block
             for commands in block.split("# On ")[1:]:
                 names, script = commands.split("\n", 1)
-                self.run(on or names, script)
+                output += self.run(on or names, script)
+        return output
 
     def outside(self):
         output = subprocess.run(["sh", "-c", self.script, "check.sh", *self.site.curl_options()], capture_output=True,
@@ -79,8 +98,8 @@ class Reader:
     def record(self):
         wait_until(lambda: re.findall(r" (\d+) ", self.outside()) == BEFORE, 90, "Traefik and its certificates")
         self.before = self.outside()
-        self.machines["aegis-01"].write("/root/check.sh", self.script)
-        self.machines["aegis-01"].write("/root/before", self.before)
+        self.machines["lb-01"].write("/root/check.sh", self.script)
+        self.machines["lb-01"].write("/root/before", self.before)
 
     def check(self):
         wait_until(lambda: self.outside() == self.before, 30, "the responses that Traefik gave")
@@ -119,10 +138,6 @@ def started(tmp_path_factory, built_package, results):
         yield site
 
 
-def copy(path, source, target, mode=0o644):
-    target.write(path, source.path(path).read_text(), mode)
-
-
 def assert_no_faults(*machines):
     for machine in machines:
         print(machine.run("for _ in $(seq 30); do aegisctl diagnose --check && exit; sleep 1; done; exit 1"))
@@ -133,11 +148,13 @@ def replace_traefiks(reader, balancer, node):
     reader.take(1)
     reader.take(2)
     wait_until(lambda: "intel.aegisagent.ai" in node.run("aegisctl show discovery"), 30, "the containers")
-    reader.follow(2, "check")
+    wait_until(lambda: "git.rbnk.uk" in balancer.run("aegisctl show discovery"), 30, "the balancer's container")
+    assert re.findall(r"(?m)^[<>] https://(\S+)", reader.follow(2, "check")) == list(OWN_SITES)
+    assert node.run("cat /etc/aegislb/cloudflare.token") == f"{Cloudflare.TOKEN}\n"
     reader.take(3)
     assert_no_faults(node)
     reader.take(4)
-    assert "no check" in balancer.run("aegisctl")
+    assert [reader.get(host) for host in OWN_SITES] == [balancer.name] * 2
     assert_no_faults(balancer, node)
     assert reader.site.ca.orders() == orders, node.run("aegisctl show certs")
 
@@ -146,27 +163,33 @@ def form_cluster(reader, balancer, node):
     assert reader.get("vnc.aegisagent.ai") != node.name
     reader.take(5)
     assert reader.get("vnc.aegisagent.ai") == node.name
-    wait_until(lambda: PUBLIC_CLIENT in node.run("cat /var/log/aegislb/access.log"), what="the client's address")
+    wait_until(lambda: PUBLIC_CLIENT in node.journal("--unit aegislb"), what="the client's address")
     wait_until(lambda: balancer.has_address(VIP), 30, "the VIP")
     reader.take(6)
 
 
 def add_machines(reader, balancers, nodes):
     def await_servers(count):
-        wait_until(lambda: all([server["state"].lower() for server in balancer.show("health")] == ["up"] * count
+        wait_until(lambda: all([server["state"].lower() for server in balancer.show("health")
+                                if server["backend"] == "aegis"] == ["up"] * count
                                for balancer in balancers), 30, "the backend nodes on both balancers")
 
     reader.follow(1, on="lb-02 and aegis-02")
-    copy("/etc/aegislb.conf", *balancers)
     reader.take(7, "step")
     await_servers(1)
     (move,) = reader.part(7, "check")
     wait_until(lambda: "not ready" not in balancers[0].run(move, check=False), 30, "lb-02 to be ready")
     assert balancers[1].has_address(VIP)
     reader.check()
+    assert [reader.get(host) for host in OWN_SITES] == [balancers[0].name] * 2
 
-    copy("/etc/aegislb.conf", *nodes)
-    copy("/etc/aegislb/cloudflare.token", *nodes, 0o600)
+    for node in nodes:
+        for name in ("notebooks", "notebook-api", "vnc"):
+            node.run(f"docker rm -f {name}")
+            reader.site.run_container(node, name, "--label=aegislb.nodes=aegis-01")
+    for host in ("code", "private"):
+        reader.edit(nodes[0], rf'host *= \["{host}.aegisagent.ai"\];', r'\g<0> nodes = ["aegis-01"];')
+    nodes[0].run("systemctl reload aegislb")
     reader.take(8, "step")
     await_servers(2)
     wait_until(lambda: {reader.get("aegisagent.ai") for _ in range(4)} == {"aegis-01", "aegis-02"}, 30, "both nodes")
@@ -175,11 +198,37 @@ def add_machines(reader, balancers, nodes):
         assert {reader.get(f"{name}.aegisagent.ai") for _ in range(4)} == {"aegis-01"}
 
 
+def stop_the_checked_application(reader, node):
+    """The node then fails its /health check. The applications that only it has must keep working."""
+    balancer = reader.machines["lb-02"]
+    node.run("docker stop -t 0 dashboard")
+    for _ in range(20):
+        time.sleep(1)
+        assert (reader.get("aegisagent.ai"), reader.get("code.aegisagent.ai")) == ("aegis-02", node.name)
+    print(balancer.run("aegisctl"))
+    node.run("docker start dashboard")
+
+
+def scrape_and_ban(reader, balancers):
+    for machine in reader.site.machines:
+        assert "aegislb_" in balancers[0].run(f"curl -s {machine.address}:8082/metrics")
+    reader.follow("fail2ban")
+
+    def is_banned():
+        reader.get("private.aegisagent.ai", "-uann:wrong", source=PUBLIC_CLIENT)
+        return PUBLIC_CLIENT in balancers[0].run("aegisctl show bans")
+
+    wait_until(is_banned, 60, "the ban")
+    for node in reader.site.nodes:
+        node.run("systemctl stop fail2ban")
+    reader.check()
+
+
 def stream_from_ollama_through_a_failover(reader, balancers, nodes):
     host, (entry,) = "ollama.aegisagent.ai", reader.part("Ollama", "step")
     nodes[0].add_service("ollama", "/usr/bin/python3 /srv/apps/ollama.py")
     for node in nodes:
-        node.write("/etc/aegislb.conf", node.run("cat /etc/aegislb.conf").replace("sites = (", f"sites = ({entry}"))
+        reader.edit(node, r'(?s)name *= "websecure";.*?routes *= \(', rf"\g<0>{entry}")
         node.run("systemctl reload aegislb")
     wait_until(lambda: "Unsupported method" in reader.get(host), 90, "Ollama")
     assert "403" in reader.get(host, "-iXPOST", source=PUBLIC_CLIENT).splitlines()[0]
@@ -204,8 +253,11 @@ def test_from_traefik_to_a_cluster_and_back(started):
     replace_traefiks(reader, balancers[0], nodes[0])
     form_cluster(reader, balancers[0], nodes[0])
     add_machines(reader, balancers, nodes)
-    reader.take("After the move", "step")
-    assert not any("graceful_stop" in machine.run("cat /etc/aegislb.conf") for machine in started.machines)
+    stop_the_checked_application(reader, nodes[0])
+    scrape_and_ban(reader, balancers)
+    reader.take("Connections that survive", "step")
+    wait_until(lambda: balancers[1].has_address(VIP) or not balancers[0].run(
+        f"aegisctl move vip {VIP} to lb-02", check=False), 30, "the VIP on lb-02")
     stream_from_ollama_through_a_failover(reader, balancers, nodes)
     assert_no_faults(*started.machines)
     assert started.ca.orders() == orders, "acme.json has every certificate"

@@ -21,18 +21,21 @@ DASHBOARD = ["traefik.enable=true", "traefik.http.middlewares.admins.ipallowlist
                  "rule=Host(`traefik.rbnk.uk`)", "entrypoints=websecure", "service=api@internal", "middlewares=admins",
                  "tls.certresolver=letsencrypt", "tls.domains[0].main=aegisagent.ai",
                  "tls.domains[0].sans=*.aegisagent.ai", "tls.domains[1].main=*.rbnk.uk"))]
-PORTS = ["80:80", "443:443", "8081:8080"]
+ZONES = ["aegisagent.ai", "rbnk.uk", "example.net"]
+PORTS = ["80:80", "443:443", "8081:8080", "8082:8082"]
 STATIC = """
 global: {checkNewVersion: false, sendAnonymousUsage: false}
 entryPoints:
   web: {address: ":80", http: {redirections: {entryPoint: {to: websecure, scheme: https}}}}
   websecure: {address: ":443"}
+  metrics: {address: ":8082"}
 providers:
   file: {directory: /etc/traefik/dynamic}
-"""
-TERMINATING = STATIC + """  docker: {exposedByDefault: false}
+  docker: {exposedByDefault: false}
 api: {insecure: true}
 ping: {}
+metrics: {prometheus: {entryPoint: metrics}}
+accessLog: {filePath: /etc/traefik/access.log}
 certificatesResolvers:
   letsencrypt:
     acme:
@@ -47,25 +50,47 @@ tcp:
     aegis:
       rule: HostSNI(`aegisagent.ai`) || HostSNI(`*.aegisagent.ai`) || HostSNI(`*.notebooks.aegisagent.ai`)
         || HostSNI(`*.rbnk.uk`)
+      entryPoints: [websecure]
       tls: {passthrough: true}
       service: aegis
   services:
     aegis: {loadBalancer: {servers: [address: "10.10.10.103:443"]}}
+http:
+  routers:
+    blog: {rule: Host(`blog.example.net`), entryPoints: [websecure], service: blog, tls: {certResolver: letsencrypt}}
+  services:
+    blog: {loadBalancer: {servers: [url: "http://127.0.0.1:2368"]}}
 """
 ROUTERS = """
 http:
   routers:
-    code: {rule: Host(`code.aegisagent.ai`), service: code, tls: {}}
+    code: {rule: Host(`code.aegisagent.ai`), entryPoints: [websecure], service: code, tls: {}}
+    private:
+      {rule: Host(`private.aegisagent.ai`), entryPoints: [websecure], service: code, middlewares: [login], tls: {}}
     old:
       rule: Host(`aegis.rbnk.uk`)
+      entryPoints: [websecure]
       middlewares: [moved]
       service: noop@internal
       tls: {}
   middlewares:
+    login: {basicAuth: {users: ["ann:$apr1$6ffvIZTF$Ojd6q59Hzi5aDTWpgd2ns/"]}}
     moved: {redirectRegex: {regex: "^https://[^/]+/(.*)", replacement: "https://aegisagent.ai/$1", permanent: true}}
   services:
-    code: {loadBalancer: {servers: [url: "http://10.10.10.103:8443"]}}
+    code: {loadBalancer: {servers: [url: "http://host.docker.internal:8443"]}}
+tls:
+  options:
+    default:
+      cipherSuites: [TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]
 """
+JAILS = """
+[sshd]
+enabled = false
+[traefik-auth]
+enabled = true
+logpath = /srv/traefik/access.log
+"""
+ENVIRONMENT = {"EXEC_PATH": "/etc/traefik/hook", "EXEC_SEQUENCE_INTERVAL": "1", "CF_DNS_API_TOKEN": Cloudflare.TOKEN}
 HOOK = r"""#!/bin/sh
 [ "$1" != present ] || /bin/busybox wget -q -O - --post-data "{\"host\": \"$2\", \"value\": \"$3\"}" %s/set-txt
 """
@@ -87,11 +112,13 @@ class Traefiks(Deployment):
                          dns_port=53)
         self.callback(self.ca.end)
         self.root = self.ca.root()
-        self.cloudflare = Cloudflare(self.network.machines["aegis-01"], self.ca.dns, ["aegisagent.ai", "rbnk.uk"])
-        self.cloudflare.listen(self.network.machines["aegis-02"])
+        self.cloudflare = Cloudflare(self.network.machines["aegis-01"], self.ca.dns, ZONES)
+        for name in ("lb-01", "lb-02", "aegis-02"):
+            self.cloudflare.listen(self.network.machines[name])
         self.callback(self.cloudflare.end)
         self.machines = self.enter_context(self.fresh_machines(*MACHINES))
         self.balancers, self.nodes = self.machines[:2], self.machines[2:]
+        on_each(self.machines, self.start_engine)
         self.start_passthrough(self.balancers[0])
         on_each(self.nodes, self.start_applications)
         self.start_terminating(self.nodes[0])
@@ -110,37 +137,53 @@ class Traefiks(Deployment):
     def curl_options(self, source=PUBLIC_CLIENT):
         return ["--noproxy", "*", "--cacert", self.root, "--connect-to", f"::{PUBLIC}:", "--interface", source]
 
+    def start_engine(self, machine):
+        """Each application will respond with its machine's name."""
+        image.run("cp", "-r", services.APPS, machine.path("/srv/apps"))
+        machine.write("/srv/www/index.html", machine.name)
+        machine.write("/srv/www/health", "ok")
+        services.start_engine(machine, "docker")
+
     def start_applications(self, node):
-        """Each application responds with its node's name. aegis-02 has copies that `nodes` must keep unused."""
-        image.run("cp", "-r", services.APPS, node.path("/srv/apps"))
-        node.write("/srv/www/index.html", node.name)
+        """aegis-02 has copies that must stay unused."""
         node.add_service("code", "/bin/busybox httpd -f -p 8443 -h /srv/www")
-        services.start_engine(node, "docker")
-        for name, host in CONTAINERS.items():
-            labels = services.labels(name, host)
-            if name != "notebook-api":  # The certificate from the dashboard's labels covers the other hosts.
-                labels = [re.sub(r"tls\.certresolver=\w+", "tls=true", label) for label in labels]
-            services.run_container(node, "docker", name, "--volume=/srv/www:/www", *labels,
-                                   *(VPN_ONLY if name == "vnc" else []))
+        node.write("/etc/fail2ban/jail.local", JAILS)
+        for name in CONTAINERS:
+            self.run_container(node, name)
+
+    def run_container(self, node, name, *options):
+        labels = services.labels(name, CONTAINERS[name])
+        if name != "notebook-api":  # The certificate from the dashboard's labels covers the other hosts.
+            labels = [re.sub(r"tls\.certresolver=\w+", "tls=true", label) for label in labels]
+        services.run_container(node, "docker", name, "--volume=/srv/www:/www", *labels, *options,
+                               *(VPN_ONLY if name == "vnc" else []))
+
+    def write_static(self, machine, folder):
+        """Traefik runs with a hook for DNS-01. The file that the importer gets names Cloudflare instead."""
+        machine.write(f"{folder}/traefik.yml", STATIC % (self.ca.directory, "cloudflare"))
+        machine.write(f"{folder}/running.yml", STATIC % (self.ca.directory, "exec"))
+        machine.write(f"{folder}/hook", HOOK % self.ca.dns.api, 0o755)
 
     def start_passthrough(self, balancer):
-        balancer.write("/etc/traefik/traefik.yml", STATIC)
+        """One of its own sites is a container below the wildcard, and the other is in the file."""
+        self.write_static(balancer, "/etc/traefik")
         balancer.write("/etc/traefik/dynamic/aegis.yml", PASSTHROUGH)
-        balancer.add_service("traefik", str(services.host_program("traefik")))
+        balancer.add_service("blog", "/bin/busybox httpd -f -p 127.0.0.1:2368 -h /srv/www")
+        services.run_container(balancer, "docker", "git", "--volume=/srv/www:/www",
+                               *services.labels("git", "git.rbnk.uk"))
+        balancer.add_service("traefik", f"{services.host_program('traefik')} --configfile=/etc/traefik/running.yml",
+                             **ENVIRONMENT)
 
     def start_terminating(self, node):
-        """Traefik runs with a hook for DNS-01. The file that the importer gets names Cloudflare instead."""
-        node.write("/srv/traefik/traefik.yml", TERMINATING % (self.ca.directory, "cloudflare"))
-        node.write("/srv/traefik/running.yml", TERMINATING % (self.ca.directory, "exec"))
-        node.write("/srv/traefik/hook", HOOK % self.ca.dns.api, 0o755)
+        self.write_static(node, "/srv/traefik")
         node.write("/srv/traefik/dynamic/routers.yml", ROUTERS)
         service = {"image": "traefik:v3", "container_name": "traefik", "restart": "unless-stopped", "ports": PORTS,
-                   "labels": DASHBOARD}
+                   "labels": DASHBOARD, "extra_hosts": ["host.docker.internal:host-gateway"],
+                   "volumes": [".:/etc/traefik", "/run/docker.sock:/var/run/docker.sock"]}
         override = {"image": "whoami", "command": "/traefik --configfile=/etc/traefik/running.yml", "profiles": ["old"],
                     "network_mode": "bridge", "logging": {"driver": "journald"},
-                    "environment": ["EXEC_PATH=/etc/traefik/hook", "EXEC_SEQUENCE_INTERVAL=1"],
-                    "volumes": [f"{services.host_program('traefik')}:/traefik:ro", "/srv/traefik:/etc/traefik",
-                                "/run/docker.sock:/var/run/docker.sock", "/etc/ssl/certs:/etc/ssl/certs:ro",
+                    "environment": ENVIRONMENT,
+                    "volumes": [f"{services.host_program('traefik')}:/traefik:ro", "/etc/ssl/certs:/etc/ssl/certs:ro",
                                 "/lib:/lib:ro", "/lib64:/lib64:ro"]}
         node.write("/srv/traefik/compose.yaml", json.dumps({"services": {"traefik": service}}))
         node.write("/srv/traefik/compose.override.yaml", json.dumps({"services": {"traefik": override}}))

@@ -244,19 +244,6 @@ def test_labels_of_the_docker_chapter_get_no_report(lab):
     assert lab.reports() == []
 
 
-def test_sites_of_the_migration_chapter_get_no_report(lab):
-    sites = sites_in("doc/two-traefiks.md")
-    lab.serve(*sites)
-    for host, name in (re.match(r'host = "(.*?)".*docker:(.*?)"', site).groups() for site in sites):
-        labels = {f"http.routers.{name}.rule": f"Host(`{host}`)", f"http.routers.{name}.tls": "true"}
-        if name == "vnc":
-            labels |= {"http.routers.vnc.middlewares": "vpn",
-                       "http.middlewares.vpn.ipallowlist.sourcerange": "100.64.0.0/10"}
-        lab.docker.come(name, lab.app.port, **labels)
-    lab.settle()
-    assert lab.daemon.ask("show discovery").count("overridden") == 3 and lab.reports() == []
-
-
 def test_many_containers_stay_within_the_limit(lab):
     lab.serve(*(f'host = "c{i}.example.test"; backend = "docker:c{i}";' + " VPN" * (i >= 20) for i in range(500)))
     for i in range(500):

@@ -174,6 +174,8 @@ def add_machines(reader, balancers, nodes):
                                 if server["backend"] == "aegis"] == ["up"] * count
                                for balancer in balancers), 30, "the backend nodes on both balancers")
 
+    reader.edit(balancers[0], r'host *= \["blog.example.net"\];', r'\g<0> nodes = ["lb-01"];')
+    balancers[0].run("systemctl reload aegislb")
     reader.follow(1, on="lb-02 and aegis-02")
     reader.take(7, "step")
     await_servers(1)

@@ -115,8 +115,8 @@ def test_commands_provide_the_token_the_certificates_and_the_group(tmp_path):
     assert result.stderr.splitlines()[-1].endswith(" 0 different")
     script = "\n".join(commands(result.stderr)).replace("/etc/aegislb", str(tmp_path)).replace("-o aegislb", "")
     with subprocess.Popen([shutil.which("cat")], stdin=subprocess.PIPE, env={"CF_DNS_API_TOKEN": "a=b"}) as traefik:
-        output = subprocess.check_output(
-            ["sh", "-ec", f'pidof() {{ echo {traefik.pid}; }}; usermod() {{ echo "$@"; }}\n{script}'], cwd="/", text=True)
+        stand_ins = f'pidof() {{ echo {traefik.pid}; }}; usermod() {{ echo "$@"; }}'
+        output = subprocess.check_output(["sh", "-ec", f"{stand_ins}\n{script}"], cwd="/", text=True)
     assert output == "-aG docker aegislb\n"
     for name, content in {"acme.json": "{}", "cloudflare.token": "a=b\n"}.items():
         assert (tmp_path / name).read_text() == content

@@ -2,10 +2,10 @@
 #include "config/acme.h"
 
 #include "base/hostname.h"
-#include "config/acme_ciphers.h"
 #include "config/config.h"
 #include "config/reader/keys.h"
 #include "config/schema/acme.h"
+#include "config/schema/acme_ciphers.h"
 #include "config/schema/certificates.h"
 #include "net/addr.h"
 #include "tls/certs.h"

@@ -1,6 +1,6 @@
 /* Checks that a listener's TLS 1.2 ciphers work with the keys of its automatic certificates. */
-#ifndef CONFIG_ACME_CIPHERS_H
-#define CONFIG_ACME_CIPHERS_H
+#ifndef CONFIG_SCHEMA_ACME_CIPHERS_H
+#define CONFIG_SCHEMA_ACME_CIPHERS_H
 
 #include "config/config.h"
 #include "config/reader/reader.h"

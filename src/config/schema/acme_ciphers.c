@@ -1,4 +1,4 @@
-#include "config/acme_ciphers.h"
+#include "config/schema/acme_ciphers.h"
 
 #include "tls/certs.h"
 #include "tls/ciphers.h"

@@ -140,8 +140,8 @@ Test(config_listener, unknown_mode_accepts_the_keys_of_all_modes)
 		"or \"tcp\"; did you mean \"http\"?\n"
 		"t.conf:2: listeners[0].colour: unknown key; expected one of name, mode, bind, "
 		"tcp_keepalive, allow, deny, accept_proxy, rate_limit, auto_ban, timeouts, routes, "
-		"default_backend, non_tls_backend, servers, preserve_port, mirror, mirror_after, "
-		"quic, tls, "
+		"default_backend, non_tls_backend, local_hosts, servers, preserve_port, mirror, "
+		"mirror_after, quic, tls, "
 		"trusted_proxies, client_address, forwarded_headers, pass_forwarded, "
 		"abort_on_close, max_head, "
 		"max_headers, via, coalescing, ";

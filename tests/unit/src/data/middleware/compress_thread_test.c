@@ -8,6 +8,8 @@
 #include <zlib.h>
 
 #define ROUTE "{ backend = \"b\"; compress = { types = [\"text/*\"]; min_length = 10; }; }"
+/* With a level, zlib compresses, and __wrap_deflate() finds the pooled encoder. */
+#define ZLIB_ROUTE "{ backend = \"b\"; compress = { min_length = 10; level = 4; }; }"
 #define GET(more) "GET / HTTP/1.1\r\nHost: a\r\n" more "\r\n"
 #define ACCEPT "Accept-Encoding: gzip\r\n"
 #define TEXT "HTTP/1.1 200 OK\r\nContent-Type: text/plain; charset=utf-8\r\n"
@@ -111,7 +113,7 @@ static int request(struct rig *r, int client, const char *text)
 
 static void response_is_compressed_and_its_headers_match(void)
 {
-	struct rig *r = rig_new(&(struct rig_options){.http = ROUTE});
+	struct rig *r = rig_new(&(struct rig_options){.http = ZLIB_ROUTE});
 	int client = rig_connect(r), server = request(r, client, GET(ACCEPT));
 	struct reader *z = reader_new(client);
 	uint8_t bytes[32];

@@ -47,6 +47,9 @@ REASONS = {
     "is read for the labels of Traefik's own container, which test_import_compose_labels.py compares": """
         enable
         """,
+    "gives aegislb's own metrics; test_import_host.py checks where they are served": """
+        metrics.prometheus prometheus.manualRouting
+        """,
     "needs a TLS service or Redis; test_import_traefik.py checks the setting that it becomes": """
         tls.ca tls.cert tls.key rateLimit.redis endpoints username password db readTimeout dialTimeout
         """,

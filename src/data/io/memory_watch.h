@@ -9,7 +9,11 @@
 #include <stdint.h>
 
 /* Generous charges for work whose allocations are unknown. */
-enum { MEMORY_WATCH_EVENT_BYTES = 256 << 10, MEMORY_WATCH_PACKET_BYTES = 64 << 10 };
+enum {
+	MEMORY_WATCH_EVENT_BYTES = 256 << 10,
+	MEMORY_WATCH_PACKET_BYTES = 64 << 10,
+	MEMORY_WATCH_STREAM_BYTES = 16 << 10, /* one event can start a hundred streams */
+};
 
 struct loop;
 

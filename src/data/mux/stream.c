@@ -261,7 +261,8 @@ void mux_stream_begin(struct mux_stream *s)
 	if (m->n_exchanges++ == 0)
 		m->ops->set_busy(m, true);
 	m->conn->requests++;
-	memory_watch_charge(&m->conn->loop->memory, m->conn->loop, 2 * (uint64_t)s->head.total);
+	memory_watch_charge(&m->conn->loop->memory, m->conn->loop,
+		MEMORY_WATCH_STREAM_BYTES + 2 * (uint64_t)s->head.total);
 	mux_guard_request(&m->guard);
 	x->asks_tunnel = mux_head_asks_tunnel(&s->head);
 	x->has_open_body = (!s->ended || s->more.bytes > 0) && !x->asks_tunnel;

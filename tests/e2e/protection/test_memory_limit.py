@@ -6,6 +6,7 @@ import json
 import pathlib
 import re
 import resource
+import signal
 import socket
 import ssl
 import subprocess
@@ -79,6 +80,14 @@ class Daemon(actors.Balancer):
 
     def peak_bytes(self):
         return int(re.search(r"VmHWM:\s+(\d+) kB", pathlib.Path(f"/proc/{self.pid}/status").read_text())[1]) * 1024
+
+    @contextlib.contextmanager
+    def suspended(self):
+        self.send(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self.send(signal.SIGCONT)
 
     def problems(self):
         return [p["kind"] for p in json.loads(self.ask("show problems json"))["problems"]]
@@ -258,6 +267,18 @@ def test_node_stays_within_256_mib_under_ten_times_that_load(node, protocol, cas
 def test_passthrough_stays_within_64_mib_under_ten_times_that_load(node):
     """These connections are so small that 256 MiB of them would need 28,000 descriptors."""
     overload(node, "tcp", "uploads", limit_mib=64, factor=10, workers=4)
+
+
+@needs_real_memory
+def test_small_requests_that_arrive_at_once_are_refused_at_the_limit(node):
+    """Each worker finds about 1,000 requests in one batch of events, and cannot end any client until the batch is over.
+    At the limit, a connection gets new streams only until it holds 256 KiB."""
+    daemon = node.start("32M", workers=4)
+    with node.swarm("h2", "responses") as clients:
+        assert clients.add(40, while_sending=daemon.suspended) == 40
+        lab.wait_until(lambda: node.shed() > 0, what="the limit to apply")
+        node.settled_bytes()
+        assert daemon.peak_bytes() < 32 * MIB + 40 * 256 * 1024
 
 
 @needs_real_memory

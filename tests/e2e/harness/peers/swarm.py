@@ -171,7 +171,7 @@ class TcpSwarm:
                 return tls[2].read()
             sock.sendall(tls[2].read())
 
-    def add(self, count):
+    def add(self, count, while_sending=contextlib.nullcontext):
         connected, ready = [], []
         for number in range(count):
             with contextlib.suppress(ConnectionError):
@@ -179,9 +179,10 @@ class TcpSwarm:
         for sock, tls in connected:
             with contextlib.suppress(ConnectionError):
                 ready.append((sock, self.finish_handshake(sock, tls)))
-        for sock, data in ready:
-            with contextlib.suppress(ConnectionError):
-                sock.sendall(data)
+        with while_sending():
+            for sock, data in ready:
+                with contextlib.suppress(ConnectionError):
+                    sock.sendall(data)
         self.sockets.sweep()
         return len(ready)
 

@@ -65,6 +65,7 @@ def run_history(folder, seed, names, keys):
 
     def compare():
         steps.append("compare")
+        aged.await_certificates(containers)
         fresh.start_like(aged, generator.tree)
         if differences := comparison.differences(generator.tree):
             pytest.fail(f"seed {seed}: {len(differences)} differences\n" + "\n".join(differences[:12]), pytrace=False)

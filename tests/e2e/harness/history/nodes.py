@@ -1,6 +1,7 @@
 """Nodes in a network of their own, the files that their configuration names, and their containers."""
 
 import contextlib
+import copy
 import json
 import os
 import re
@@ -57,6 +58,15 @@ def swap_files(folder):
             (folder / "partial").rename(folder / f"{new}.{suffix}")
 
 
+class Engine(Docker):
+    listed = None  # the containers at the time of the last list
+
+    def document(self, path, query):
+        if path == "/containers/json":
+            self.listed = copy.deepcopy(self.containers)
+        return super().document(path, query)
+
+
 class Containers(contextlib.ExitStack):
     """Two engines for each node. The services x, y and z always keep a container, because the routers of a removed one
     stay for a minute. Container w is served only with exposed_by_default."""
@@ -67,7 +77,7 @@ class Containers(contextlib.ExitStack):
         for name in names:
             (folder / name).mkdir(parents=True)
             for path in "one", "two":
-                self.engines.append(engine := Docker(folder / name / path))
+                self.engines.append(engine := Engine(folder / name / path))
                 self.callback(engine.end)
                 self.create(engine, "w", {"traefik.http.services.w.loadbalancer.server.port": "8000"})
                 for service in "xyz":
@@ -98,6 +108,10 @@ class Containers(contextlib.ExitStack):
         with engine.lock:
             engine.containers[name] = entry
         engine.event("container", "start", entry["Id"], name=name)
+
+    def are_listed(self, path):
+        """Tests whether the last list of the engine with this socket has its current containers."""
+        return all(engine.listed == engine.containers for engine in self.engines if engine.path.samefile(path))
 
     def change(self, await_nodes):
         """Makes a random change on each engine, and describes it."""
@@ -192,6 +206,21 @@ class Node:
     def show(self, subject):
         return json.loads(self.ask(f"show {subject} json"))
 
+    def has_applied(self, containers):
+        """Tests whether no outdated list of containers can still take effect. A node reads one list at a time."""
+        if not (path := self.show("discovery")["socket"]):
+            return True
+        report = containers.are_listed(path) and self.show("discovery")
+        return report and report["state"] == "connected" and not report["pending"]
+
+    def has_certificates(self):
+        return all(row["acme"]["issued"] for row in self.show("certs") if "acme" in row)
+
+    def stored_records(self):
+        """Returns the complete lines of acme.jsonl."""
+        text = (self.folder / "state/acme.jsonl").read_text()
+        return [json.loads(line) for line in text.split("\n")[:-1]]
+
     def upgrade(self):
         self.pids.append(int(re.search(r"Process (\d+) has taken over", self.control("upgrade"))[1]))
         wait_until(lambda: not is_running(self.pids[0]), 120, "the old process to exit")
@@ -241,6 +270,20 @@ class World(contextlib.ExitStack):
             wait_until(node.responds, 60, f"{node.name} to start")
         if is_shared:
             self.apply(tree)
+
+    def await_certificates(self, containers):
+        """Waits until the certificates of earlier hosts are stored, because a fresh node would not order them. An order
+        continues after its host has gone, and then only acme.jsonl shows it."""
+        def unfinished_orders():
+            records = [record for node in self.nodes for record in node.stored_records()]
+            begun = {record["id"] for record in records if record.get("schedule", {}).get("running")}
+            return begun - {record.get("certificate") for record in records}
+
+        for node in self.nodes:
+            wait_until(lambda: node.has_applied(containers), 40, f"{node.name} to apply its containers")
+            wait_until(node.has_certificates, 40, f"the certificates of {node.name}")
+            node.ask("ban 10.98.0.1 for 1s")  # the response waits for all earlier writes to state_dir
+        wait_until(lambda: not unfinished_orders(), 40, "the last orders to be stored")
 
     def start_like(self, other, tree):
         """Starts with no state except the automatic certificates, which are meant to outlast their hosts."""

@@ -34,7 +34,7 @@ check-programs: $(check_PROGRAMS)
 .PHONY: check-programs
 
 dist_check_SCRIPTS += tests/layering.sh tests/install.sh tests/oldest.sh tests/ubuntu.sh
-EXTRA_DIST += tests/ubuntu-versions.txt
+EXTRA_DIST += tests/releases.txt tests/ubuntu-versions.txt
 
 # LINTERS selects some of the linters.
 lint:

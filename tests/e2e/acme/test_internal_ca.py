@@ -203,7 +203,7 @@ def test_the_root_is_shared_with_the_latest_release_and_read_from_its_file(labs,
         node.end()
 
 
-@pytest.mark.parametrize("commit", [release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.mark.parametrize("commit", release.since(release.FOURTH))
 def test_root_survives_a_lost_node_a_restore_and_an_older_release(labs, tmp_path, commit):
     lab = labs().start()
     first, second = lab.nodes

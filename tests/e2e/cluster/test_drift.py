@@ -72,7 +72,7 @@ def test_the_warning_names_the_sections_and_ignores_their_order(town):
     wait_until(first.holds, 60, "the preferred node to take the VIP back")
 
 
-@pytest.mark.parametrize("commit", [release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.mark.parametrize("commit", release.since(release.FOURTH))
 def test_new_defaults_do_not_change_the_digest(town, commit):
     new, old, _ = town.nodes.values()
     for node in (new, old):

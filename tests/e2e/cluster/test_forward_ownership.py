@@ -212,7 +212,7 @@ def test_forward_false_on_a_part_of_a_host_is_a_problem(labs):
 
 
 @pytest.mark.parametrize("old", [0, 1])
-@pytest.mark.parametrize("commit", [release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.mark.parametrize("commit", release.since(release.FOURTH))
 def test_forwarding_works_with_a_released_node(labs, old, commit):
     lab = labs(quic="", routes=routes(route(A, 'match = { method = "POST"; };')))
     lab.nodes[old].program = str(release.built_tree(commit) / "aegislb")

@@ -112,7 +112,7 @@ def test_join_tries_the_token(towns):
     assert "aegisctl cluster token" in result.stderr and list(first.states()) == ["lb-01"]
 
 
-@pytest.mark.parametrize("commit", [release.THIRD, release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.mark.parametrize("commit", release.since(release.THIRD))
 def test_tokens_work_between_this_version_and_the_release(towns, commit):
     tree = release.built_tree(commit)
     first, second = machines(towns, 1, 1)
@@ -225,7 +225,7 @@ def test_a_replaced_machine_that_returns_stays_out(towns):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("commit", [release.THIRD, release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.mark.parametrize("commit", release.since(release.THIRD))
 def test_a_clone_of_the_release_is_refused_too(towns, commit):
     released = release.built_tree(commit) / "aegislb"
     balancer, original, clone = machines(towns, 1, 2)

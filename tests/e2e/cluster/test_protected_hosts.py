@@ -102,7 +102,7 @@ def test_protection_outlasts_failures_and_ends_with_its_route(lab):
 
 
 @pytest.mark.parametrize("old", ["balancer", "first", "second"])
-@pytest.mark.parametrize("commit", [release.THIRD, release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.mark.parametrize("commit", release.since(release.THIRD))
 def test_protection_works_beside_a_released_node(lab, monkeypatch, commit, old):
     running, released = mtls_lab.Daemon.running, str(release.built_tree(commit) / "aegislb")
     programs = {name: released if name == old else mtls_lab.AEGISLB for name in ("balancer", "first", "second")}

@@ -114,7 +114,7 @@ def test_maintenance_survives_reload_upgrade_and_restart(labs):
         subprocess.run(["kill", f"-{signal.SIGKILL}", str(pid)], check=True)
 
 
-@pytest.mark.parametrize("balancer", ["proxy protocol", "plain", release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.mark.parametrize("balancer", ["proxy protocol", "plain", *release.since(release.FOURTH)])
 def test_two_tiers_keep_their_other_hosts(labs, balancer):
     """The balancer's health check asks for the host that is in maintenance."""
     lab = labs("tiers", routes=routes(A, B, route("*.rbnk.uk", to=C)))

@@ -196,11 +196,12 @@ def test_path_that_a_stopped_container_closes_on_a_working_host_is_reported(lb, 
     assert "container old" in lb.problems("route_protected")["a.test"]["text"]
 
 
-def test_earlier_release_skips_the_saved_routers(lb, engine):
+@pytest.mark.parametrize("commit", release.since(release.SIXTH))
+def test_earlier_release_skips_the_saved_routers(lb, engine, commit):
     engine.come("old", 1, **router("old", HOST + " || Host(`b.test`)"))
     engine.crash("old")
     engine.come("web", lb.page("web"), **router("web", HOST))
     lb.begin()
     wait_until((lb.folder / "state/discovered.conf").exists, what="the saved routes")
-    program = release.built_tree(release.LATEST) / "aegislb"
+    program = release.built_tree(commit) / "aegislb"
     assert "docker:web" in subprocess.check_output([program, "-f", lb.conf, "--explain", "a.test"], text=True)

@@ -76,15 +76,19 @@ def localize(text, pem):
     for listener in listeners:
         if "tls" in listener:
             listener["tls"]["certificates"] = f'"{pem}"'
+    inner_addresses = [bind for listener in listeners for bind in as_list(listener.get("bind", []))
+                       if any("local_hosts" in outer for outer in listeners)]
     for group in groups_in(conf):
         for key in "acme", "health", "mirror", "preserve_port":  # these need a CA, other servers or a VIP
             group.pop(key, None)
         if group.pop("members", None):
             group["servers"] = ['"first"', '"second"']
-        if "servers" in group:
+        if "servers" in group and not any(server in inner_addresses for server in as_list(group["servers"])):
             group["outlier_detection"] = "false"  # with it, timing decides which server follows a failure
             group["servers"] = [server | {"address": local(server["address"])} if isinstance(server, dict)
                                 else local(server) for server in as_list(group["servers"])]
+        if group.get("restart_wait", '"off"') != '"off"':
+            group["restart_wait"] = '"1s"'  # the script lets a wait expire
         if "url" in group:
             group["url"] = local(group["url"])
     if "redis" in whole:

@@ -8,6 +8,7 @@ folder. With AEGISLB_LATEST_RELEASE_ONLY, a test that needs an earlier release i
 import fcntl
 import functools
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -17,19 +18,25 @@ import pytest
 
 from harness import debian
 
-FIRST, SECOND, THIRD, FOURTH, FIFTH, LATEST = "66b89ab", "da963d65", "1dbed60f", "f4ba2497", "00a9fc0b", "b670c983"
-HELPERS = ["aegislb-acme", "aegislb-alert"]
-COMMITS = [FIRST, SECOND, THIRD, FOURTH, FIFTH, LATEST]
-PROGRAMS = {commit: ["aegislb", "aegisctl", *([] if commit == FIRST else HELPERS)] for commit in COMMITS}
 SOURCE = Path(__file__).resolve().parents[3]
+COMMITS = re.findall(r"(?m)^\w+", (SOURCE / "tests/releases.txt").read_text())
+FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH = COMMITS[:6]
+LATEST = COMMITS[-1]
+HELPERS = ["aegislb-acme", "aegislb-alert"]
+PROGRAMS = {commit: ["aegislb", "aegisctl", *([] if commit == FIRST else HELPERS)] for commit in COMMITS}
 GIT = ["git", "--git-dir", str(SOURCE / ".git")]  # a tarball may be unpacked inside some other repository
 SELECTED = [LATEST] if os.environ.get("AEGISLB_LATEST_RELEASE_ONLY") else COMMITS
 CACHE = Path(os.environ.get("AEGISLB_RELEASES") or debian.CACHE).resolve()
 
 
+def since(commit):
+    """Return this release and all later ones."""
+    return COMMITS[COMMITS.index(commit):]
+
+
 def news():
     """Return what NEWS says about the versions after LATEST, as one line."""
-    return " ".join((SOURCE / "NEWS").read_text().partition("\n0.5.0\n=")[0].split())
+    return " ".join((SOURCE / "NEWS").read_text().partition("\n0.6.0\n=")[0].split())
 
 
 @functools.cache

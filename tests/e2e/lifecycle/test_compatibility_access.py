@@ -39,10 +39,6 @@ def generate_router(rng, name):
         rule += f" && {rng.choice(CONDITIONS)}"
     options = {"entrypoints": rng.choice(LABEL_ENTRY_POINTS), "priority": rng.choice([""] * 6 + ["1", "1000"]),
                "service": "noop@internal" * (rng.random() < 0.1), "middlewares": name * (rng.random() < 0.5)}
-    # 0.5.0 published such a router by mistake, and its guard could hide a more specific open route. That route now
-    # serves again. Remove this exception after the next release.
-    if "web" in options["entrypoints"] and ("HostRegexp" in rule or "Path" not in rule):
-        options |= {"service": "", "middlewares": ""}
     key, value = rng.choice(MIDDLEWARE)
     return router(name, rule, **{k: v for k, v in options.items() if v}) | {f"http.middlewares.{name}.{key}": value}
 
@@ -108,5 +104,5 @@ def test_an_upgrade_admits_no_further_request(network, tmp_path, seed):
 
 
 def test_the_comparison_finds_the_labels_that_0_5_0_published(network, tmp_path):
-    found = newly_admitted(tmp_path, 0, *(release.built_tree(c) / "aegislb" for c in (release.FIFTH, "b670c983")))
+    found = newly_admitted(tmp_path, 0, *(release.built_tree(c) / "aegislb" for c in (release.FIFTH, release.SIXTH)))
     assert any("then API" in case and "websecure" in case for case in found)

@@ -229,7 +229,7 @@ def run_script(node, clients, changes, reads, last_changes):
     return outputs
 
 
-@pytest.fixture(scope="module", params=[release.THIRD, release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.fixture(scope="module", params=release.since(release.THIRD))
 def commit(request):
     return request.param
 

@@ -29,7 +29,7 @@ STICKY = """listeners = ( { name = "web"; mode = "http"; bind = 80; routes = ( {
 backends = ( { name = "app"; sticky = { cookie = "sid"; }; servers = ["10.10.10.50:81", "10.10.10.50:82"]; } );"""
 
 
-@pytest.fixture(params=[release.THIRD, release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.fixture(params=release.since(release.THIRD))
 def commit(request):
     return request.param
 

@@ -23,7 +23,7 @@ from harness.town import genkey
 BAN, VISITOR = "192.0.2.1/32", "198.51.100.7"
 
 
-@pytest.fixture(params=[release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.fixture(params=release.since(release.FOURTH))
 def released(request):
     return release.built_tree(request.param)
 

@@ -25,7 +25,7 @@ def families(folder, program):
             return re.findall(r"^# TYPE (\S+)", response.read().decode(), re.M)
 
 
-@pytest.mark.parametrize("commit", [release.THIRD, release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.mark.parametrize("commit", release.since(release.THIRD))
 def test_released_metric_families_remain(tmp_path, commit):
     old = families(tmp_path / "old", release.built_tree(commit) / "aegislb")
     new = families(tmp_path / "new", AEGISLB)

@@ -69,7 +69,7 @@ def compile_with(tree, libraries, output, *arguments):
     run("cc", "-std=gnu17", "-D_GNU_SOURCE", f"-I{tree}/lib", f"-I{output.parent}", "-o", output, *sources, *arguments)
 
 
-@pytest.fixture(scope="module", params=[release.THIRD, release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.fixture(scope="module", params=release.since(release.THIRD))
 def simulator(request, tmp_path_factory):
     if not all(map(shutil.which, ("cc", "ld", "nm", "objcopy"))):
         pytest.skip("linking the simulator needs a compiler and binutils")

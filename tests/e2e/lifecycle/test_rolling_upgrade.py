@@ -38,7 +38,7 @@ def check(lab, certificate):
 
 
 @pytest.mark.parametrize("how", ["upgrade", pytest.param("restart", marks=pytest.mark.long)])
-@pytest.mark.parametrize("commit", [release.THIRD, release.FOURTH, release.FIFTH, release.LATEST])
+@pytest.mark.parametrize("commit", release.since(release.THIRD))
 def test_the_vip_bans_drains_and_certificates_survive_an_upgrade_and_a_rollback(towns, commit, how):
     released, current = release.built_tree(commit), Path(AEGISLB).parent
     lab = AcmeCluster(towns, balancers=3, backends=2)

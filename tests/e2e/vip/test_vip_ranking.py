@@ -270,7 +270,7 @@ def test_a_release_with_another_order_does_not_pass_the_vip_back_and_forth(route
     """0.5.0 ranks the route above the servers."""
     s = routed()
     node = s.town.nodes[released]
-    node.start = mock.patch("harness.town.AEGISLB", str(release.built_tree("b670c983") / "aegislb"))(node.start)
+    node.start = mock.patch("harness.town.AEGISLB", str(release.built_tree(release.SIXTH) / "aegislb"))(node.start)
     s.start().lose_router(s.owner, "route")
     s.check_served_by(s.standby, 8)
     s.stop_application(s.standby)

@@ -51,14 +51,14 @@ class Deployment(contextlib.ExitStack):
         super().__init__()
         self.folder, self.results, self.running = folder, results, []
 
-    def start(self, package):
+    def start(self, package, downloads):
         self.base, packages = image.base_system(), self.folder / "packages"
         packages.mkdir()
         self.package, self.next_package = packages / "current.deb", packages / "next.deb"
         self.package.write_bytes(package.read_bytes())
         image.next_version(self.package, packages / "next")
         self.acme_sh = packages / "acme.sh.deb"
-        self.acme_sh.write_bytes(image.optional_package(self.base, "acme.sh", self.folder / "download").read_bytes())
+        self.acme_sh.write_bytes(downloads["acme.sh"].read_bytes())
 
         self.network = self.enter_context(lab.Network(ADDRESSES))
         self.put_client_behind_gateway()

@@ -20,6 +20,13 @@ def built_package(tmp_path_factory):
 
 
 @pytest.fixture(scope="session")
+def downloads(tmp_path_factory, built_package):
+    """Debian packages by name. They are all fetched first, because a running deployment has no route to a mirror."""
+    return {name: image.optional_package(image.base_system(), name, tmp_path_factory.mktemp("download"))
+            for name in ("acme.sh", "docker-compose")}
+
+
+@pytest.fixture(scope="session")
 def results(tmp_path_factory):
     folder = Path(os.environ.get("AEGISLB_RESULTS") or tmp_path_factory.mktemp("results"))
     folder.mkdir(parents=True, exist_ok=True)
@@ -27,9 +34,9 @@ def results(tmp_path_factory):
 
 
 @pytest.fixture(scope="session")
-def started(tmp_path_factory, built_package, results):
+def started(tmp_path_factory, built_package, downloads, results):
     with Deployment(tmp_path_factory.mktemp("deployment"), results) as deployment:
-        deployment.start(built_package)
+        deployment.start(built_package, downloads)
         yield deployment
 
 

@@ -128,13 +128,13 @@ class Reader:
 
 
 @pytest.fixture(scope="module")
-def started(tmp_path_factory, built_package, results):
+def started(tmp_path_factory, built_package, downloads, results):
     """Replaces the common deployment, whose addresses the chapter uses too."""
     if not services.host_program("traefik"):
         pytest.skip("traefik is not installed")
     (results / "two-traefiks").mkdir(exist_ok=True)
     with Traefiks(tmp_path_factory.mktemp("traefiks"), results / "two-traefiks") as site:
-        site.start(built_package)
+        site.start(built_package, downloads)
         yield site
 
 

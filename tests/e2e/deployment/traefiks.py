@@ -97,12 +97,11 @@ HOOK = r"""#!/bin/sh
 
 
 class Traefiks(Deployment):
-    def start(self, package):
+    def start(self, package, downloads):
         self.base, self.package = image.base_system(), self.folder / "packages/aegislb_0_amd64.deb"
         self.package.parent.mkdir()
         shutil.copy(package, self.package)
-        self.compose = shutil.copy(image.optional_package(self.base, "docker-compose", self.folder / "compose"),
-                                   self.package.parent)
+        self.compose = shutil.copy(downloads["docker-compose"], self.package.parent)
         self.network = self.enter_context(lab.Network({name: ADDRESSES[name]
                                                        for name in ("client", "gateway", *MACHINES)}))
         self.put_client_behind_gateway()

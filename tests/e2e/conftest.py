@@ -9,7 +9,7 @@ import threading
 
 import pytest
 
-from harness import actors, attempts, denials, durations, lab, scheduling, tap, town
+from harness import actors, attempts, cpu_times, denials, durations, lab, scheduling, tap, town
 
 # Even under PYTHONDONTWRITEBYTECODE: without the cache, every worker spends seconds rewriting assertions.
 sys.dont_write_bytecode = False
@@ -21,6 +21,7 @@ def pytest_addoption(parser):
     parser.addoption("--long", action="store_true", help="run the tests marked long too")
     parser.addoption("--deployment", action="store_true", help="run the tests in deployment/ instead of the others")
     parser.addoption("--record-durations", action="store_true", help="update harness/durations.txt")
+    parser.addoption("--cpu-times", metavar="FILE", help="write the test functions to FILE, ranked by CPU time")
 
 
 def pytest_ignore_collect(collection_path, config):
@@ -36,6 +37,8 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "sandbox_denials: a daemon may log that its sandbox has denied a call")
     config.pluginmanager.register(attempts)
     config.pluginmanager.register(denials)
+    if config.getoption("--cpu-times"):
+        config.pluginmanager.register(cpu_times.Ranking(config.getoption("--cpu-times")))
     if hasattr(config, "workerinput"):
         os.setsid()  # where Linux divides CPU time between sessions, a test with many threads then starves no other
         return

@@ -2,6 +2,7 @@
 # Usage: tests/lint.sh [LINTER...]
 # Runs the named linters, or all of them. A linter that is not installed fails: `sh contrib/packages lint` installs them.
 # clang-tidy needs CPPFLAGS=-IBUILD_FOLDER, which `make lint` sets.
+# With LINT_SINCE=COMMIT, the two slow linters, cppcheck and clang-tidy, check only what has changed since that commit.
 set -u
 cd "$(dirname "$0")/.." || exit 2
 linters='clang-format shellcheck flake8 mypy mandoc eslint css html cppcheck clang-tidy'
@@ -18,19 +19,44 @@ scripts() {
 
 python_files() { scripts py python3 | grep -vxFf tests/lint-exempt.txt; }
 
+# source_for FILE: prints a C file through which the linters see FILE. For a header, that is one file that includes it.
+source_for() {
+	if [ -f "${1%.?}.c" ]; then
+		echo "${1%.?}.c"
+		return
+	fi
+	# Tests include headers by a relative path, and the other files by the path below lib or src.
+	case $1 in
+	tests/*) includers=$(grep -rlE --include='*.[ch]' "^#include \"(.*/)?${1##*/}\"" "${1%/*}") ;;
+	*) includers=$(grep -rlF --include='*.[ch]' --exclude='*.bpf.c' "#include \"${1#*/}\"" lib src) ;;
+	esac
+	[ -z "$includers" ] || source_for "$(echo "$includers" | sort | head -n 1)"
+}
+
+changed_sources() {
+	{ git diff --name-only --diff-filter=d "$LINT_SINCE" -- && git ls-files --others --exclude-standard; } |
+		grep -E '^(contrib|lib|src|tests)/.*\.[ch]$' | while read -r file; do source_for "$file"; done | sort -u
+}
+
+# Lists the C files for the slow linters, without the eBPF program.
+c_sources() {
+	if [ -n "${LINT_SINCE-}" ]; then changed_sources; else files -name '*.c'; fi | grep -v '\.bpf\.c$'
+}
+
 # Checks one file per process, because clang-tidy 14 reports false va_list findings in any further file.
 # The analyzer's default budget of 225000 nodes per function takes many times longer, and the functions here are short.
 clang_tidy() {
 	# shellcheck disable=SC2086 # CPPFLAGS is a list
-	files -name '*.c' ! -name '*.bpf.c' | xargs -P "$(nproc)" -I {} clang-tidy --quiet {} -- -std=gnu17 -Ilib -Isrc -DTOP_SRCDIR='""' \
+	c_sources | xargs -P "$(nproc)" -I {} clang-tidy --quiet {} -- -std=gnu17 -Ilib -Isrc -DTOP_SRCDIR='""' \
 		${CPPFLAGS:-} -fno-caret-diagnostics -Xclang -analyzer-config -Xclang max-nodes=10000
 }
 
 bpf_program=src/runtime/mirror/program.bpf.c
 
+# Checks the files named on standard input. Without -U, cppcheck would check each file again for each of these macros.
 run_cppcheck() {
-	cppcheck -j "$(nproc)" --quiet --error-exitcode=1 --inline-suppr --std=c11 --enable=warning,portability \
-		--suppress=missingIncludeSystem -Ilib -Isrc "$@"
+	xargs -r cppcheck -j "$(nproc)" --quiet --error-exitcode=1 --inline-suppr --std=c11 --enable=warning,portability \
+		--suppress=missingIncludeSystem -U__OPTIMIZE__ -U__SANITIZE_ADDRESS__ -U__has_feature -Ilib -Isrc "$@"
 }
 
 # Debian's Node.js modules are also needed by a Node.js from elsewhere, which does not search their folder.
@@ -57,7 +83,10 @@ run() {
 		files -path 'src/*.html' |
 			xargs tidy -quiet -errors --gnu-emacs yes --drop-empty-elements no --warn-proprietary-attributes no
 		;;
-	cppcheck) run_cppcheck -i $bpf_program lib src && run_cppcheck '-DSEC(name)=' '-D__uint(name,value)=int name' $bpf_program ;;
+	cppcheck)
+		c_sources | grep -E '^(lib|src)/' | run_cppcheck -U__bpf__ &&
+			echo $bpf_program | run_cppcheck -D__bpf__ '-DSEC(name)=' '-D__uint(name,value)=int name'
+		;;
 	clang-tidy) clang_tidy ;;
 	*)
 		echo "lint: unknown linter '$1'; expected one of: $linters" >&2
@@ -65,6 +94,11 @@ run() {
 		;;
 	esac
 }
+
+if [ -n "${LINT_SINCE-}" ] && ! git --git-dir .git cat-file -e "$LINT_SINCE^{commit}" 2>/dev/null; then
+	echo "lint: $LINT_SINCE is not in the git history, so all files are checked"
+	LINT_SINCE=''
+fi
 
 selected=${*:-$linters}
 failed=''

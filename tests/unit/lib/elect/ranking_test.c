@@ -147,6 +147,37 @@ Test(ranking, a_free_vip_goes_to_the_fittest_candidate_and_at_last_to_any)
 	cr_expect_eq(world_owner(&w, 0), 1);
 }
 
+/* The preferred node has a defect, and has passed the VIP to one of two others. Returns that one. */
+static size_t boot_with_a_defect_on_the_preferred_node(void)
+{
+	boot(3);
+	set(0, ELECT_CHECK_ROUTE);
+	world_run(&w, SETTLE_MS);
+	cr_assert_gt(world_owner(&w, 0), 0);
+	return (size_t)world_owner(&w, 0);
+}
+
+Test(ranking, after_a_crash_a_healthy_node_outranks_a_preferred_one_with_a_defect)
+{
+	size_t owner = boot_with_a_defect_on_the_preferred_node();
+
+	world_crash(&w, owner);
+	world_tell_all(&w, owner, ELECT_DEAD);
+	world_run(&w, HEARTBEAT_MS);
+	cr_expect_eq(world_owner(&w, 0), (int)(3 - owner));
+	cr_expect_eq(w.nodes[0].drops[0], 1, "the VIP went through the preferred node");
+}
+
+Test(ranking, in_a_handover_a_healthy_node_outranks_a_preferred_one_with_a_defect)
+{
+	size_t owner = boot_with_a_defect_on_the_preferred_node();
+
+	elect_stop(w.nodes[owner].e, w.now, false);
+	world_drain(&w);
+	cr_expect_eq(world_owner(&w, 0), (int)(3 - owner));
+	cr_expect_eq(w.nodes[0].drops[0], 1, "the VIP went through the preferred node");
+}
+
 /* Earlier releases read only the flag "behind" and the priority in the header. */
 Test(ranking, the_header_of_the_record_tells_earlier_releases_of_a_defect)
 {

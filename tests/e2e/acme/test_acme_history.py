@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from harness import release
-from harness.clock import ShiftedClock, build_shift_library
+from harness.clock import Clock
 from harness.lab import SLOW, wait_until
 from harness.labs.acme_cluster import AcmeCluster
 from harness.labs.discovery_lab import router
@@ -45,7 +45,7 @@ def docker(tmp_path):
 
 @pytest.fixture
 def clock(tmp_path):
-    return ShiftedClock(tmp_path, build_shift_library(tmp_path))
+    return Clock(tmp_path)
 
 
 class Certificate:

@@ -18,7 +18,7 @@ from deployment.firefox import firefox
 from deployment.visitor import chromium
 from harness import release
 from harness.actors import AEGISCTL, AEGISLB
-from harness.clock import NO_SANDBOX, Clock, needs_faketime
+from harness.clock import DAY, Clock
 from harness.faults.rig import write_certificate
 from harness.lab import SLOW, inside, wait_until
 from harness.labs.acme_cluster import CA_ADDRESS, CLUSTER, AcmeCluster, has_private_key
@@ -264,11 +264,10 @@ def test_nodes_without_tls_keys_report_their_separate_roots(labs):
 
 def start_ahead(node):
     clock = Clock(node.folder)
-    clock.set("+400d")
-    return node.start(prefix=clock.prefix(), top=NO_SANDBOX)
+    clock.set(400 * DAY)
+    return node.start(prefix=clock.prefix())
 
 
-@needs_faketime
 def test_node_recovers_from_a_clock_that_was_ahead(labs):
     node, = labs(backends=1).nodes
     start_ahead(node).wait_state("valid")
@@ -281,7 +280,6 @@ def test_node_recovers_from_a_clock_that_was_ahead(labs):
     assert cert["acme"]["next_renewal"] < cert["not_after"]
 
 
-@needs_faketime
 def test_wrong_clock_of_one_node_does_not_spoil_its_peer(labs):
     lab = labs().start()
     good, wrong = lab.nodes

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.clock import NO_SANDBOX, Clock, needs_faketime
+from harness.clock import MINUTE, Clock
 from harness.lab import SLOW, wait_until
 from harness.labs.acme_cluster import CA_ADDRESS, AcmeCluster
 
@@ -55,15 +55,13 @@ def dns(towns):
     lab.end()
 
 
-@needs_faketime
 def test_a_domain_and_its_wildcard_each_wait_19_minutes(dns):
     node, = dns.lab.nodes
     clock = Clock(node.folder)
-    node.start(prefix=[word.replace("MONOTONIC=1", "MONOTONIC=0") for word in clock.prefix()], top=NO_SANDBOX,
-               acme=dns.settings("20m"), tls='acme = ["aegisagent.ai", "*.aegisagent.ai"];')
-    for calls, offset in (1, "+19m"), (3, "+38m"):
+    node.start(prefix=clock.prefix(), acme=dns.settings("20m"), tls='acme = ["aegisagent.ai", "*.aegisagent.ai"];')
+    for calls in 1, 3:
         dns.await_check(calls)
-        clock.set(offset)
+        clock.skip(19 * MINUTE)
         for _ in range(3):
             dns.await_check(calls)
         dns.publish()

@@ -5,7 +5,7 @@ import threading
 import pytest
 
 from harness import release
-from harness.clock import NO_SANDBOX, Clock, needs_faketime, needs_faketime_library
+from harness.clock import DAY, Clock
 from harness.lab import inside, ip, wait_until
 from harness.labs.network_lab import NetworkLab, await_problem, nft, problems
 
@@ -20,15 +20,14 @@ def await_no_problem(nodes):
     wait_until(lambda: not any(problems(node) for node in nodes), 30, "no problem on any node")
 
 
-@needs_faketime
 def test_changes_made_with_a_clock_800_days_ahead(towns):
     town = towns.make(3, profile="default", vips="")
     odd, *others = town.nodes.values()
     clock = Clock(town.folder)
     town.start(*(node.name for node in others))
-    odd.start(prefix=clock.prefix(), more=NO_SANDBOX)
+    odd.start(prefix=clock.prefix())
     town.wait_together()
-    clock.set("+800d")
+    clock.set(800 * DAY)
     odd.ask("set server aegis/aegis-01 state drain; ban 192.0.2.1 for 1h")
     cause = r"the clock of lb-01 is (799|80[01]) days ahead"
     for subject in ("overrides", "bans"):
@@ -36,7 +35,7 @@ def test_changes_made_with_a_clock_800_days_ahead(towns):
         for node in others:
             await_problem(node, KIND, f"^{subject}: {node.name} disagrees with lb-01: ", cause)
     assert not any(map(is_drained, others))
-    clock.set("+0")
+    clock.set(0)
     wait_until(lambda: all(is_drained(n) and "192.0.2.1" in n.ask("show bans") for n in town.running()), 30,
                "the changes to spread")
     await_no_problem(town.running())
@@ -45,7 +44,6 @@ def test_changes_made_with_a_clock_800_days_ahead(towns):
 
 
 @pytest.mark.long
-@needs_faketime_library  # only the release runs under it, and has no sanitizer
 def test_a_disagreement_with_an_earlier_release(towns):
     released = release.built_tree(release.THIRD) / "aegislb"
     town = towns.make(2, profile="default", vips="")
@@ -54,7 +52,7 @@ def test_a_disagreement_with_an_earlier_release(towns):
     new.start()
     release.start(old, released, prefix=clock.prefix())
     town.wait_together()
-    clock.set("+800d")
+    clock.set(800 * DAY)
     old.ask("set server aegis/aegis-01 state drain")
     await_problem(new, KIND, "^overrides, bans or voters: lb-01 disagrees with lb-02: check their clocks")
 

@@ -13,7 +13,7 @@ import urllib.request
 import pytest
 
 from harness import lab
-from harness.clock import NO_SANDBOX, Clock, needs_faketime
+from harness.clock import DAY, Clock
 from harness.jumble import Jumble
 from harness.lab import assert_within, inside, wait_until
 from harness.town import LATE_MS, LONG_S
@@ -201,16 +201,15 @@ def test_millions_of_changed_datagrams_are_refused(towns):
 # --- clocks ---
 
 
-@needs_faketime
 def test_a_clock_that_jumps_a_day_changes_no_verdict(towns):
     town = towns.make(3)
     odd, *others = town.nodes.values()
     clock = Clock(town.folder)
     town.start(*[n.name for n in others])
-    odd.start(prefix=clock.prefix(), more=NO_SANDBOX)
+    odd.start(prefix=clock.prefix())
     town.wait_together()
     owner = town.wait_owner()
-    for offset in ("+1d", "-1d", "+0"):
+    for offset in (DAY, -DAY, 0):
         mark = time.time()
         clock.set(offset)
         time.sleep(1)
@@ -222,8 +221,7 @@ def test_a_clock_that_jumps_a_day_changes_no_verdict(towns):
         town.wait_together()
 
 
-@needs_faketime
-@pytest.mark.parametrize("offset", ["+1d", "-1d"])
+@pytest.mark.parametrize("offset", [DAY, -DAY], ids=["ahead", "behind"])
 def test_a_node_that_boots_with_a_wrong_clock_and_no_state_is_back(towns, offset):
     town = towns.make(3)
     town.start()
@@ -233,7 +231,7 @@ def test_a_node_that_boots_with_a_wrong_clock_and_no_state_is_back(towns, offset
     subprocess.run(["rm", "-r", str(odd.folder / "state")], check=True)
     clock = Clock(town.folder)
     clock.set(offset)
-    odd.start(prefix=clock.prefix(), more=NO_SANDBOX)
+    odd.start(prefix=clock.prefix())
     town.wait_together()
     assert abs(odd.lines("listens on")[-1][0] - time.time()) > 80000, "the clock is not wrong"
     heir = town.wait_owner()

@@ -1,64 +1,44 @@
-"""A wrong wall clock for one process, through libfaketime or faults/clock_shift.c."""
+"""Shifts the clocks of a process and its children, through the preloaded library clock_shift.c."""
 
 import ctypes
 import mmap
 import os
+import shlex
 import subprocess
 import time
 from pathlib import Path
 
-import pytest
+MINUTE, HOUR, DAY = 60, 3600, 86400
 
-from harness import lab
 
-FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
-# The daemon needs this setting, because the library reads the environment and a file whenever it reads the clock.
-NO_SANDBOX = "sandbox = false;"
-
-needs_faketime = pytest.mark.skipif(not os.path.exists(FAKETIME) or lab.SANITIZED,
-                                    reason="libfaketime is not here, or does not go with sanitizers")
-needs_faketime_library = pytest.mark.skipif(not os.path.exists(FAKETIME), reason="libfaketime is not installed")
+class Shift(ctypes.Structure):
+    _fields_ = [("wall_s", ctypes.c_int64), ("skipped_s", ctypes.c_int64)]
 
 
 class Clock:
-    """The wall clock of one process, which can be set; the monotonic one goes on as always."""
+    """The clocks of every command that starts with prefix(). Each Clock needs a folder of its own."""
 
     def __init__(self, folder):
-        self.file = folder / "clock"
-        self.set("+0")
-
-    def set(self, offset):
-        new = self.file.with_suffix(".new")  # libfaketime exits if it reads an empty file
-        new.write_text(offset + "\n")
-        new.rename(self.file)
-
-    def prefix(self):
-        return ("env", f"LD_PRELOAD={FAKETIME}", "FAKETIME_DONT_FAKE_MONOTONIC=1", f"FAKETIME_TIMESTAMP_FILE={self.file}",
-                "FAKETIME_NO_CACHE=1", "DONT_FAKE_MONOTONIC=1")
-
-
-def build_shift_library(folder):
-    """Compiles faults/clock_shift.c. Returns the library's path."""
-    library = folder / "clock_shift.so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-o", library, Path(__file__).parent / "faults/clock_shift.c"],
-                   check=True)
-    return library
-
-
-class ShiftedClock:
-    """The wall clock of a process and its children. Unlike Clock, it works with the sandbox and the sanitizers."""
-
-    def __init__(self, folder, library):
-        self.file, self.library = folder / "clock", library
-        self.file.write_bytes(bytes(8))
+        self.file, self.library = folder / "clock", folder / "clock_shift.so"
+        subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-shared", "-fPIC", "-o", self.library,
+                        Path(__file__).with_name("clock_shift.c")], check=True)
+        self.file.write_bytes(bytes(Shift()))
         with open(self.file, "r+b") as file:
-            self.shift = ctypes.c_int64.from_buffer(mmap.mmap(file.fileno(), 8))
+            self.shift = Shift.from_buffer(mmap.mmap(file.fileno(), 0))
 
     def set(self, seconds):
-        self.shift.value = round(seconds)
+        """Makes the wall clock wrong by this many seconds. Timers are not affected."""
+        self.shift.wall_s = round(seconds)
+
+    def skip(self, seconds):
+        """Lets this many seconds pass at once. A timer that is then due fires when its thread next wakes up.
+
+        This includes the timeouts of running requests, and in a cluster the failure timeout of every peer.
+        """
+        self.shift.skipped_s += seconds
 
     def now(self):
-        return time.time() + self.shift.value
+        return time.time() + self.shift.wall_s + self.shift.skipped_s
 
     def prefix(self):
         return ("env", f"LD_PRELOAD={self.library}", f"CLOCK_SHIFT={self.file}",

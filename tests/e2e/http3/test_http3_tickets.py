@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from harness.actors import AEGISLB
-from harness.clock import NO_SANDBOX, Clock, needs_faketime
+from harness.clock import HOUR, Clock
 from harness.lab import BALANCER, SLOW, Process, inside, wait_until
 from harness.labs import h3_lab
 from harness.labs.mtls_lab import Ca
@@ -33,11 +33,11 @@ class Nodes:
         (folder / "key").write_bytes(subprocess.check_output([AEGISLB, "--genkey"]))
         (folder / "key").chmod(0o600)
 
-    def start(self, n: int, tls: str, prefix: Any = (), more: str = "") -> None:
+    def start(self, n: int, tls: str, prefix: Any = ()) -> None:
         folder = self.folder / f"node{n}"
         folder.mkdir()
         (folder / "conf").write_text(f"""node = "node{n}"; workers = 2; state_dir = "{folder}/state";
-            status = {{ socket = "{folder}/sock"; }}; log = {{ target = "stderr"; }}; {more}
+            status = {{ socket = "{folder}/sock"; }}; log = {{ target = "stderr"; }};
             cluster = {{ name = "lab"; bind = "{BALANCER}:{7946 + n}"; keys = "{self.folder}/key"; }};
             listeners = ({{ name = "web"; bind = ["*:{8443 + n}"]; mode = "http"; quic = true;
                 tls = {{ certificates = ["{self.folder}/server.pem"]; {tls} }};
@@ -92,13 +92,12 @@ def test_ticket_does_not_replace_a_client_certificate(nodes: Nodes, tmp_path: Pa
     assert nodes.visit(1) == Visit(0, False)
 
 
-@needs_faketime
 def test_session_resumes_for_a_day_while_the_keys_rotate(nodes: Nodes, tmp_path: Path) -> None:
     """The steps cover four days, and so at least one rotation."""
     clock = Clock(tmp_path)
-    nodes.start(0, CLUSTER, clock.prefix(), NO_SANDBOX)
+    nodes.start(0, CLUSTER, clock.prefix())
     for day in range(4):
-        clock.set(f"+{25 * day}h")
+        clock.set(25 * day * HOUR)
         assert nodes.visit(0) == Visit(200, False)
-        clock.set(f"+{25 * day + 23}h")
+        clock.set((25 * day + 23) * HOUR)
         assert nodes.visit(0) == Visit(200, True)

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from harness import release
 from harness.actors import AEGISLB
-from harness.clock import ShiftedClock, build_shift_library
+from harness.clock import Clock
 from harness.lab import wait_until
 from harness.labs.acme_cluster import CA_ADDRESS, AcmeCluster
 from harness.labs.monitoring_lab import show
@@ -33,9 +33,9 @@ class Lab(AcmeCluster):
 
     def __init__(self, towns, backends):
         super().__init__(towns, backends=backends, pebble={"certificateValidityPeriod": 90 * DAY})
-        self.hook, library = Api(webhook, CA_ADDRESS), build_shift_library(self.town.folder)
+        self.hook = Api(webhook, CA_ADDRESS)
         for node in self.nodes:
-            node.clock = ShiftedClock(node.folder, library)
+            node.clock = Clock(node.folder)
             node.changes["top"] = ('alerts = { down_for = "1s"; up_for = "1s";'
                                    f'targets = ( {{ type = "webhook"; url = "{self.hook.url}/"; }} ); }};')
 

@@ -1,13 +1,15 @@
 """`show traffic`: exact totals across restarts, upgrades, midnight and the cluster."""
 
+import calendar
 import json
 import signal
 import socket
+import time
 
 import pytest
 
 from harness.actors import Recorder
-from harness.clock import NO_SANDBOX, Clock, needs_faketime
+from harness.clock import HOUR, Clock
 from harness.lab import BALANCER, SLOW, inside, wait_until
 from harness.labs.monitoring_lab import echo_twice, exchange, show, start, transfer, upgraded
 from harness.peers.status_clients import ask
@@ -47,15 +49,15 @@ def test_http_totals_match_the_bytes_on_the_connection(site):
     assert totals(node, service="app") == (len(message), len(response))
 
 
-@needs_faketime
 def test_midnight_starts_a_new_day_and_month(site, tmp_path):
     clock = Clock(tmp_path)
-    clock.set("@2031-12-31 23:00:00")
-    node = start(site, prefix=("env", "TZ=UTC", *clock.prefix()), more=NO_SANDBOX)
+    midnight = calendar.timegm((2032, 1, 1, 0, 0, 0))
+    clock.set(midnight - HOUR - time.time())
+    node = start(site, prefix=("env", "TZ=UTC", *clock.prefix()))
     with socket.create_connection((BALANCER, 7000), 10 * SLOW) as s:
         exchange(s, 1000)
         assert totals(node) == (1000, 2000)
-        clock.set("@2032-01-01 00:00:01")
+        clock.set(midnight + 1 - time.time())
         exchange(s, 7)
     stop(node)
     old, new = {"ingress": 1000, "egress": 2000, "total": 3000}, {"ingress": 7, "egress": 14, "total": 21}

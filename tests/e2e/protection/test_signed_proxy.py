@@ -15,7 +15,7 @@ import pytest
 
 from harness import release
 from harness.actors import AEGISLB
-from harness.clock import NO_SANDBOX, Clock, needs_faketime
+from harness.clock import DAY, Clock
 from harness.lab import SLOW, inside, ip, wait_until
 from harness.labs.mirror_lab import libbpf
 from harness.peers.engines import Dockerd, Podman
@@ -204,14 +204,13 @@ def test_another_proxy_on_a_balancer_is_a_problem(town):
     assert not refusal_problems(node)
 
 
-@needs_faketime
 def test_the_problem_of_refused_headers_expires(town):
     balancer, node = town.nodes["lb-01"], town.nodes["aegis-01"]
     clock = Clock(node.folder)
-    start(town, aegis_01=dict(prefix=[word for word in clock.prefix() if "MONOTONIC" not in word], more=NO_SANDBOX))
+    start(town, aegis_01=dict(prefix=clock.prefix()))
     assert get_from(town, balancer.name, NODE, header=FORGED_V1) is None
     wait_until(lambda: refusal_problems(node), 30, "the problem")
-    clock.set("+301")
+    clock.skip(301)
     wait_until(lambda: "proxy_refused" not in node.ask("show problems json"), 30, "the end of the problem")
 
 
@@ -382,12 +381,11 @@ def test_a_mirrored_connection_is_signed_from_the_vip(town):
     assert get(VIP) == "client" and "mirror_vip_refused" not in owner.ask("show problems json")
 
 
-@needs_faketime
 def test_clocks_may_differ(town):
     clock = Clock(town.nodes["lb-02"].folder)
-    clock.set("-400d")
-    _, second, node = start(town, lb_02={"prefix": clock.prefix(), "more": NO_SANDBOX})
-    clock.set("+400d")
+    clock.set(-400 * DAY)
+    _, second, node = start(town, lb_02={"prefix": clock.prefix()})
+    clock.set(400 * DAY)
     assert get(second.address) == "client" and not node.unsigned()
 
 

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from harness.actors import AEGISCTL, AEGISLB
-from harness.clock import NO_SANDBOX, Clock, needs_faketime
+from harness.clock import HOUR, Clock
 from harness.lab import BALANCER, SLOW, Process, inside, wait_until
 from harness.labs.tls_lab import PORT, certificates, get, second_conf, start  # noqa: F401, a fixture
 
@@ -17,13 +17,13 @@ VERSIONS = ("-tls1_2", "-tls1_3")
 class Nodes:
     """Two nodes that share nothing but the cluster's key, at PORT and PORT + 1; each may have a clock of its own."""
 
-    def __init__(self, site, certificates, prefixes=((), ()), more=""):  # noqa: F811
+    def __init__(self, site, certificates, prefixes=((), ())):  # noqa: F811
         key = site.folder / "cluster.key"
         key.write_text(subprocess.run([AEGISLB, "--genkey"], capture_output=True, text=True, check=True).stdout)
         key.chmod(0o600)
         cluster = f'cluster = {{ name = "lab"; bind = "10.10.10.10:%d"; peers = ["10.10.10.10:%d"]; keys = "{key}"; }};'
         self.site = site
-        self.first = start(site, certificates, tls=TLS, more=cluster % (7946, 7947) + more, prefix=prefixes[0])
+        self.first = start(site, certificates, tls=TLS, more=cluster % (7946, 7947), prefix=prefixes[0])
         conf = second_conf(site, self.first, cluster)
         self.second = Process(site.machine("balancer"), site.folder / "other", *prefixes[1], AEGISLB, "-f", str(conf))
         site.backends["other"] = self.second
@@ -59,7 +59,6 @@ def test_openssl_resumes_on_the_other_node_and_back(site, certificates, version)
         assert is_reused(nodes.s_client(port, version, "-sess_in", session, "-sess_out", session)), port
 
 
-@needs_faketime
 @pytest.mark.parametrize("version", VERSIONS)
 def test_no_resumption_fails_while_ticket_keys_roll_over(site, certificates, version, tmp_path):  # noqa: F811
     """Two days in steps of half a period; the clocks of the two nodes are never set at once. A session of TLS 1.2 is good for
@@ -67,13 +66,13 @@ def test_no_resumption_fails_while_ticket_keys_roll_over(site, certificates, ver
     folders = [tmp_path / name for name in ("clock1", "clock2")]
     [folder.mkdir() for folder in folders]
     clocks = [Clock(folder) for folder in folders]
-    nodes = Nodes(site, certificates, [clock.prefix() for clock in clocks], NO_SANDBOX)
+    nodes = Nodes(site, certificates, [clock.prefix() for clock in clocks])
     session = str(site.folder / "session")
     nodes.s_client(PORT, version, "-sess_out", session)
     seen = {nodes.periods()}
     for hours in range(6, 49, 6):
         for clock in clocks:
-            clock.set(f"+{hours}h")
+            clock.set(hours * HOUR)
             for port in (PORT, PORT + 1):
                 found = nodes.s_client(port, version, "-sess_in", session, "-sess_out", session)
                 assert is_reused(found), f"after {hours} h on {port}"

@@ -188,9 +188,9 @@ def stall_the_storage_of_all(r, host):
 def set_the_clock(r, host):
     seconds = r.choose([-30 * 86400, -3600, 3600, 30 * 86400, 800 * 86400], "shift")
     r.forgetful.add(host)  # a restart may take a saved ban for expired
-    host.shift_clock(seconds)
+    host.clock.set(seconds)
     yield
-    host.shift_clock(0)
+    host.clock.set(0)
 
 
 # --- the network ---

@@ -9,13 +9,13 @@ import re
 import select
 import shutil
 import signal
-import struct
 import subprocess
 from pathlib import Path
 from string import Template
 
 from harness import town
 from harness.actors import AEGISCTL
+from harness.clock import Clock
 from harness.faults.application import Application
 from harness.faults import bounds
 from harness.lab import SLOW, Machine, Process, inside, ip_batch, wait_until
@@ -71,11 +71,10 @@ class Host(town.Node):
     def __init__(self, rig, name, role):
         super().__init__(rig, name, rig.network.addresses[name])
         self.role, self.node, self.revision, self.joined_with = role, name, 0, None
-        self.files, self.clock = self.folder / "files", self.folder / "clock"
+        self.files, self.clock = self.folder / "files", Clock(self.folder)
         self.etc, self.conf = self.files / "etc", self.files / "aegislb.conf"
         self.pidfds, self.application = [], None  # the processes, oldest first
         self.is_up = False  # started, and neither paused nor ended by the test
-        self.clock.write_bytes(bytes(8))
         (self.files / "disk").mkdir(parents=True)
         self.mounts = Process(rig.machine("switch"), self.folder / "mounts", "unshare", "--mount", "sh", "-ec",
                               'mount -t tmpfs -o size=1m tmpfs "$0"; echo mounted; exec sleep infinity',
@@ -124,10 +123,6 @@ class Host(town.Node):
                                           f"{rule}; }}; }}")
         yield
         nft(self.town.machine(self.name), "delete table ip fault")
-
-    def shift_clock(self, seconds):
-        with open(self.clock, "r+b") as file:
-            file.write(struct.pack("q", seconds))
 
     def fill_disk(self):
         try:
@@ -202,9 +197,7 @@ class Host(town.Node):
 
     def start(self):
         self.start_application()
-        super().start(wait=False, prefix=(
-            *self.storage.enter, "env", f"LD_PRELOAD={self.town.clock_library}",
-            f"CLOCK_SHIFT={self.clock}", f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0"))
+        super().start(wait=False, prefix=(*self.storage.enter, *self.clock.prefix()))
         self.pidfds = [os.pidfd_open(self.pid)]
         wait_until(lambda: not self.running() or self.answers(), 30, f"the status socket of {self}")
         assert self.running(), f"{self} ended with {self.popen.returncode}"

@@ -3,15 +3,11 @@
 import collections
 import contextlib
 import datetime
-import os
 import random
 import re
-import shlex
 import socket
 import ssl
-import subprocess
 import time
-from pathlib import Path
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -106,12 +102,10 @@ class Rig:
         return self.stack.__exit__(*exception)
 
     def prepare_files(self):
-        self.certificate, self.clock_library = self.folder / "site.pem", self.folder / "clock_shift.so"
+        self.certificate = self.folder / "site.pem"
         pem = write_certificate(self.certificate)
         self.contexts = {version: ssl.create_default_context(cadata=pem) for version in (1, 2)}
         self.contexts[2].set_alpn_protocols(["h2"])
-        subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-shared", "-fPIC", "-o", self.clock_library,
-                        Path(__file__).with_name("clock_shift.c")], check=True)
 
     def add_host(self, name, role):
         self.hosts.append(host := Host(self, name, role))

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from harness.actors import AEGISLB
-from harness.clock import ShiftedClock, build_shift_library
+from harness.clock import Clock
 from harness.lab import SLOW, wait_until
 from harness.labs.acme_cluster import CA_ADDRESS, CLUSTER, COMMON, Member
 from harness.labs.acme_lab import Cloudflare
@@ -59,7 +59,7 @@ class Node(Member):
     def __init__(self, pair, name, **changes):
         super().__init__(pair, name, CONF, **changes)
         self.program, self.successors = pair.program, []
-        self.clock, self.error = ShiftedClock(self.folder, pair.clock.library), 0
+        self.clock, self.error = Clock(self.folder), 0
         self.docker = Docker(self.folder / "docker.sock")
 
     def start(self):
@@ -93,7 +93,7 @@ class Pair(contextlib.ExitStack):
         super().__init__()
         self.town = towns.make(balancers=2)
         folder = self.town.folder
-        self.clock, self.day = ShiftedClock(folder, build_shift_library(folder)), 0
+        self.clock, self.day = Clock(folder), 0
         self.notices, self.sites, self.program = [], [], folder / "aegislb"
         self.install()
         for helper in ("acme", "alert"):

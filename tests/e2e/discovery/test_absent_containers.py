@@ -3,7 +3,6 @@
 import base64
 import json
 import subprocess
-import time
 
 import pytest
 
@@ -96,13 +95,16 @@ def test_errors_middleware_responds_for_the_stopped_service(lb, engine):
 
 def test_removed_service_ends_after_a_minute_and_raises_no_alarm(lb, engine):
     engine.come("web", lb.page("web"), **router("web", HOST))
+    clock = lb.use_clock()
     lb.begin()
     lb.wait("a.test", "web")
-    began = time.monotonic()
+    began = clock.now()
     engine.go("web")
     await_absent(lb)
-    wait_until(lambda: lb.get("a.test") != 503 or time.sleep(0.5), 75, "the end of the service")
-    assert lb.get("a.test") == 404 and time.monotonic() - began >= 60
+    clock.skip(54)
+    engine.come("other", lb.page("other"), **router("other", "Host(`b.test`)"))  # a new list must not renew the minute
+    wait_until(lambda: lb.get("a.test") != 503, 12, "the end of the service")
+    assert lb.get("a.test") == 404 and clock.now() - began >= 60
     assert "docker:web" not in lb.ctl("show", "backend").stdout and not lb.problems("container_down")
 
 

@@ -170,11 +170,13 @@ def test_rolling_update_fails_no_request(node, engine):
 
 def test_containers_are_listed_although_the_event_stream_is_silent(node, engine):
     relay = use_relay(node, engine)
+    clock = node.use_clock()
     node.begin()
     wait_until(lambda: "watching for changes" in node.show(), what="the first list")
     relay.holds = b"/events"
     engine.write(app=service("app"))
     engine.compose("up", "--detach")
+    clock.skip(60)
     wait_until(lambda: node.get("app.test") == "app" or time.sleep(0.5), 75, "the periodic list")
 
 

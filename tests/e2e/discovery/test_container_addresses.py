@@ -112,10 +112,17 @@ def test_log_that_cannot_be_opened_again_does_not_withhold_addresses():
                 n.end()
 
 
-def test_silent_event_stream_is_noticed(lb, engine):
+@pytest.fixture
+def clock(node):  # noqa: F811
+    return node.use_clock()
+
+
+def test_silent_event_stream_is_noticed(clock, lb, engine):
     wait_until(lambda: engine.asked.count("/v1.41/containers/json") >= 2, what="the list that follows a reload")
     silent, engine.listeners = engine.listeners, []
     swap_addresses(lb, engine)
+    time.sleep(0.5 * SLOW)  # a node that has not yet read that list would need the real minute
+    clock.skip(60)
     wait_until(lambda: lb.get("a.test") == "a", 75, "the periodic list")
     wait_until(lambda: engine.listeners, what="a new event stream")
     assert silent and not lb.problems("discovery_failed")

@@ -325,16 +325,20 @@ def test_previous_release_reads_the_saved_routes(lb, commit):
     assert "docker:web-p" in output and "warning: " + str(lb.folder / "state") not in output
 
 
-@pytest.mark.long
 def test_lifetimes_beyond_a_minute(lb):
     lb.run("web", router("web", HOST))
     lb.run("old", router("old", "Host(`old.test`)"), "50s")
+    clock = lb.use_clock()
     lb.launch()
     lb.engine.go("web")
     lb.engine.crash("old")
     lb.await_shown("awaits docker:old-p")
     response = lb.waiting()
-    wait_until(lambda: "awaits docker:old-p" not in lb.show(), 90, "the end of the shorter wait")
+    lb.await_list()
+    clock.skip(55)
+    lb.await_list()  # a new list must not renew the wait
+    clock.skip(5)
+    wait_until(lambda: "awaits docker:old-p" not in lb.show(), what="the end of the shorter wait")
     lb.await_list()
     lb.run("web", router("web", HOST))
     assert response.result() == "web /"

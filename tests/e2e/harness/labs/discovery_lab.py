@@ -17,6 +17,7 @@ import pytest
 from cryptography import x509
 
 from harness.actors import AEGISLB
+from harness.clock import Clock
 from harness.lab import SLOW, free_port, wait_until
 from harness.labs.reload_lab import Node
 from harness.peers.threaded_server import ThreadedServer
@@ -54,6 +55,8 @@ class Page(http.server.BaseHTTPRequestHandler):
 
 
 class Discovering(Node):
+    prefix = ()
+
     def __init__(self, folder):
         self.folder, self.port, self.conf, self.servers = folder, free_port(), folder / "test.conf", []
         self.pages = []
@@ -62,10 +65,16 @@ class Discovering(Node):
     def write(self, body="file"):
         self.conf.write_text(CONF.format(folder=self.folder, port=self.port, body=body))
 
+    def use_clock(self):
+        """Returns the clock that the daemon has from its next start."""
+        clock = Clock(self.folder)
+        self.prefix = clock.prefix()
+        return clock
+
     def begin(self):
         with open(self.folder / "log", "a") as log:
             before = self.said().count("serves as")
-            self.process = subprocess.Popen([AEGISLB, "-f", str(self.conf)], stderr=log)
+            self.process = subprocess.Popen([*self.prefix, AEGISLB, "-f", str(self.conf)], stderr=log)
         wait_until(lambda: self.said().count("serves as") > before, what="the start")
 
     def page(self, word):

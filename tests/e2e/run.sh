@@ -27,6 +27,9 @@ as_root unshare --net true 2>/dev/null || skip 'network namespaces need root on 
 # Advice about loopback differs in a container.
 unset container
 
+# Results must not depend on the host's OpenSSL configuration. One that prefers P-384 also makes each handshake costly.
+export OPENSSL_CONF="${OPENSSL_CONF-/dev/null}"
+
 # The tests mostly wait, so it takes several workers to keep a CPU busy.
 jobs=$((5 * $(nproc)))
 [ "$jobs" -le 24 ] || jobs=24

@@ -50,5 +50,6 @@ def chroot(root, script, mounts="", env=None):
 
 def debootstrap(root, suite=SUITE):
     require("debootstrap")
-    run("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "debootstrap", "--variant=minbase",
-        suite, root, *filter(None, [debian_mirror()]))
+    # Downloads follow the host's OpenSSL configuration.
+    run("env", "-u", "OPENSSL_CONF", "unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
+        "debootstrap", "--variant=minbase", suite, root, *filter(None, [debian_mirror()]))

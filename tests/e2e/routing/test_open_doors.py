@@ -101,8 +101,15 @@ QUIET = [
 ]
 
 
+@pytest.fixture(scope="module")
+def lab(network, tmp_path_factory):
+    with DoorsLab(tmp_path_factory.mktemp("shared")) as lab:
+        yield lab
+
+
 @pytest.fixture
-def lab(network, tmp_path):
+def own_lab(network, tmp_path):
+    """A new daemon for the tests that add containers, which a reload would keep."""
     with DoorsLab(tmp_path) as lab:
         yield lab
 
@@ -344,7 +351,8 @@ def test_many_conditions_stay_within_the_limit(lab):
     assert lab.load(*(f'SITE match = {{ path = "/p{i}"; }}; APP' + " VPN" * (i % 2) for i in range(300))) == []
 
 
-def test_login_that_no_container_uses(lab):
+def test_login_that_no_container_uses(own_lab):
+    lab = own_lab
     docker = Docker(lab.folder / "docker.sock")
     lab.callback(docker.end)
     assert lab.load("SITE APP", top=f"""middleware = ({{ name = "staff"; PASSWORD }});
@@ -359,8 +367,9 @@ def test_login_that_no_container_uses(lab):
 
 
 @pytest.mark.parametrize("path", ["/admin", "/api/admin"])
-def test_container_hides_no_door(lab, path):
+def test_container_hides_no_door(own_lab, path):
     """Otherwise the file would load now, and not at a start after the container has gone."""
+    lab = own_lab
     docker = Docker(lab.folder / "docker.sock")
     lab.callback(docker.end)
     top = f'discovery = {{ docker = {{ socket = "{docker.path}"; entrypoint = "https"; }}; }};'
@@ -375,7 +384,8 @@ def test_container_hides_no_door(lab, path):
     assert len(doors) == 2 and lab.refusals(site, top=top) == doors
 
 
-def test_container_on_www_hides_no_door(lab):
+def test_container_on_www_hides_no_door(own_lab):
+    lab = own_lab
     docker = Docker(lab.folder / "docker.sock")
     lab.callback(docker.end)
     top = f'discovery = {{ docker = {{ socket = "{docker.path}"; entrypoint = "https"; }}; }};'
@@ -388,7 +398,8 @@ def test_container_on_www_hides_no_door(lab):
     assert lab.refusals(*sites, top=top) == [door] and door.text in lab.daemon.ask("reload")
 
 
-def test_address_of_a_container_makes_no_file_invalid(lab):
+def test_address_of_a_container_makes_no_file_invalid(own_lab):
+    lab = own_lab
     docker = Docker(lab.folder / "docker.sock")
     lab.callback(docker.end)
     top = f'discovery = {{ docker = {{ socket = "{docker.path}"; entrypoint = "https"; }}; }};'

@@ -12,8 +12,15 @@ WIKI = "SITE APP PASSWORD max_body = 4;" + paths(
     'match = { header = { name = "Upgrade"; }; }; API', 'path = "/metrics"; respond = { status_page = true; };')
 
 
+@pytest.fixture(scope="module")
+def lab(network, tmp_path_factory):
+    with DoorsLab(tmp_path_factory.mktemp("shared")) as lab:
+        yield lab
+
+
 @pytest.fixture
-def lab(network, tmp_path):
+def own_lab(network, tmp_path):
+    """A new daemon for the tests that use up a rate limit, which a reload would keep."""
     with DoorsLab(tmp_path) as lab:
         yield lab
 
@@ -47,7 +54,8 @@ def test_printed_file_means_the_same(lab):
 @pytest.mark.parametrize("is_named", [False, True])
 @pytest.mark.parametrize("guard, status", [("PASSWORD", 401), ("SSO", 401), ("VPN", 403),
                                            ("challenge = { requests = 0; };", 429)])
-def test_public_keeps_deny_and_limits(lab, guard, status, is_named):
+def test_public_keeps_deny_and_limits(own_lab, guard, status, is_named):
+    lab = own_lab
     keys = f'{guard} deny = ["192.0.2.0/24"]; {DAILY}'
     named = "middleware = " + entries(f'name = "inner"; {keys}', 'name = "outer"; middleware = "inner";')
     lab.load("SITE APP " + ('middleware = "outer";' if is_named else keys) + paths(
@@ -57,7 +65,8 @@ def test_public_keeps_deny_and_limits(lab, guard, status, is_named):
     assert lab.statuses("/private/a /private/b /private/a /private/b /", client=INSIDER) == [200] * 3 + [429] * 2
 
 
-def test_public_entry_keeps_its_own_guards(lab):
+def test_public_entry_keeps_its_own_guards(own_lab):
+    lab = own_lab
     lab.load('SITE APP PASSWORD middleware = "vpn";' + paths(
         'path = "/a"; PUBLIC middleware = "vpn";', 'path = "/b"; PUBLIC allow = "192.0.2.0/24";',
         'path = "/c"; PUBLIC max_body = 9;'), top=f'middleware = ({{ name = "vpn"; VPN {DAILY} }});')
@@ -83,7 +92,8 @@ def test_identity_headers_are_removed_on_the_whole_site(lab, keys):
     assert lab.visit("/admin", {"Remote-User": "root", **login}).seen["remote-user"] == user
 
 
-def test_limits_are_shared(lab):
+def test_limits_are_shared(own_lab):
+    lab = own_lab
     site = f"SITE APP {DAILY} in_flight = {{ requests = 1; }};"
     lab.load(site)
     assert lab.statuses("/") == [200]
@@ -106,7 +116,8 @@ def test_sessions_stay_on_their_server(lab):
     assert lab.visit("/own", cookie).headers["set-cookie"].startswith("lb-")
 
 
-def test_every_kind_of_key_is_inherited(lab):
+def test_every_kind_of_key_is_inherited(own_lab):
+    lab = own_lab
     keys = f"""PASSWORD SSO VPN deny = "192.0.2.1"; {DAILY} in_flight = {{ requests = 7; }}; auto_ban = true;
         challenge = {{ requests = 9; }}; max_body = 77; compress = true; cors = {{ origins = "https://b.test"; }};
         error_pages = ({{ statuses = [502]; body = "down"; }}); rewrite = {{ add_prefix = "/v1"; }};
@@ -183,7 +194,8 @@ def test_block_by_condition_covers_the_other_entries(lab):
     (["SITE APP" + paths(*(f'path = "{path}"; middleware = ["limit", "staff"];' for path in ("/a", "/a/b")))],
      "/a/b " * 4, [401, 401, 401, 429]),
 ], ids=["condition of the site", "public entry", "letter case", "other site", "order of middleware"])
-def test_reach_of_an_entrys_guard(lab, sites, targets, statuses):
+def test_reach_of_an_entrys_guard(own_lab, sites, targets, statuses):
+    lab = own_lab
     lab.load(*sites, top="middleware = " + entries(f'name = "limit"; {DAILY}', 'name = "staff"; PASSWORD'))
     assert lab.statuses(targets) == statuses
 

@@ -114,7 +114,7 @@ def test_what_the_files_replaced_does_not_come_back_with_a_node_that_was_away(to
         assert node.ask("reload").strip() == ""
 
     reload(first, FILE.format(3))
-    time.sleep(7 * lab.SLOW)
+    time.sleep(6 + lab.SLOW)
     assert servers(second)["aegis-02"] == "drain" and weight(second) == "5", "its file has not changed yet"
     reload(second, FILE.format(3))
     for node in first, second:

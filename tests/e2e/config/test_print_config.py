@@ -83,8 +83,10 @@ def differs_from_reference(path, value):
     return documented and without_unit(value) not in map(without_unit, documented)
 
 
-@pytest.mark.parametrize("source", ["files", "corpus", "manual", pytest.param("whole_manual", marks=pytest.mark.long)])
-def test_round_trip(source, tmp_path):
+@pytest.mark.parametrize("source, queries", [
+    ("files", None), ("corpus", 1), ("manual", 2),
+    *(pytest.param(source, None, marks=pytest.mark.long) for source in ("corpus", "whole_manual"))])
+def test_round_trip(source, queries, tmp_path):
     """A failure for a new key usually means that its table row needs `hides_default`."""
     samples, defaults, count = examples.sample_files(tmp_path), set(), 0
     with tempfile.TemporaryDirectory() as root:  # tmp_path can be too long for a socket
@@ -95,7 +97,7 @@ def test_round_trip(source, tmp_path):
             assert sites_last(unmasked(second.stdout)) == sites_last(
                 unmasked(first.stdout).replace("  # default\n", "\n"))
             assert warnings(second) <= warnings(first), first.stdout + second.stderr
-            for query in examples.queries(file.read_text(errors="replace"))[:2 if source == "manual" else None]:
+            for query in examples.queries(file.read_text(errors="replace"))[:queries]:
                 assert explained(copy, query) == explained(file, query), first.stdout
             defaults |= set(defaults_in(first.stdout))
             count += 1

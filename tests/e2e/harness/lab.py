@@ -32,10 +32,11 @@ def die_with_parent():
 def wait_until(condition, seconds=10, what="the condition"):
     """The first true value of condition(); fails if it is not true after some seconds, looked at then once more."""
     deadline, late = time.monotonic() + seconds * SLOW, False
-    polled = time.monotonic()
+    began = polled = time.monotonic()
     while not (value := condition()):
         assert not late, f"waited {seconds * SLOW:.0f} s in vain for {what}"
-        time.sleep(min(0.01 + 4 * (time.monotonic() - polled), 0.05))  # poll a costly condition less often
+        cost, waited = time.monotonic() - polled, polled - began
+        time.sleep(min(0.01 + 4 * cost + waited / 50, 0.05))  # poll a costly or slow condition less often
         polled = time.monotonic()
         late = polled >= deadline
     return value

@@ -257,7 +257,7 @@ def test_unread_error_of_a_request_that_failed_on_both_nodes(towns, authority):
         lab.await_one_configuration()
 
 
-@pytest.mark.parametrize("way", ["http1", "trusted_proxy", "forwarded"])
+@pytest.mark.parametrize("way", ["http1", pytest.param("trusted_proxy", marks=pytest.mark.long), "forwarded"])
 def test_websockets_and_event_streams_survive_200_reloads(towns, authority, way):
     """One begins under each of the first 70 configurations."""
     with PhasesLab(towns, authority, way) as lab:

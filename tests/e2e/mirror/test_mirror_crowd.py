@@ -55,7 +55,7 @@ def open_many(bed, count, **options):
     return links
 
 
-@pytest.mark.parametrize("standby", ["early", "late"])
+@pytest.mark.parametrize("standby", ["early", pytest.param("late", marks=pytest.mark.long)])
 def test_ten_thousand_connections(tmp_path, standby):
     with Bed(tmp_path, balancers=2, profile="slow") as bed:  # the load must not cause a failover
         fd = bed.listener.fileno()

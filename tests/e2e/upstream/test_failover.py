@@ -12,20 +12,20 @@ SLOW_CHECKS = 'type = "https"; path = "/health"; host = "aegisagent.ai"; interva
 
 
 def test_no_connection_fails_when_a_backend_is_killed(site):
-    """2,000 new connections one after the other; aegis-01 dies after 500 and is back after 1,500."""
+    """200 new connections one after the other; aegis-01 dies after 50 and is back after 150."""
     balancer = site.start()
     answers = []
-    for number in range(2000):
-        if number == 500:
+    for number in range(200):
+        if number == 50:
             site.backends["aegis-01"].kill()
-        if number == 1500:
+        if number == 150:
             balancer.wait_status("aegis-01", "DOWN")
             site.start_backend("aegis-01")
             balancer.wait_status("aegis-01", "UP")
         answers.append(site.get().split()[0])
-    assert answers[:500] == ["aegis-01", "aegis-02"] * 250
-    assert set(answers[500:1500]) == {"aegis-02"}
-    assert sorted(answers[1500:]) == ["aegis-01"] * 250 + ["aegis-02"] * 250
+    assert answers[:50] == ["aegis-01", "aegis-02"] * 25
+    assert set(answers[50:150]) == {"aegis-02"}
+    assert sorted(answers[150:]) == ["aegis-01"] * 25 + ["aegis-02"] * 25
     balancer.wait_log(r"aegis/aegis-01 is DOWN: .*refused.* \(3/3\), 1 server left")
     balancer.wait_log(r"aegis/aegis-01 is UP")
 

@@ -107,7 +107,7 @@ def test_a_standby_waits_for_its_peer_after_a_gap_on_its_port(cluster, has_arp):
 
 
 @pytest.mark.exclusive
-@pytest.mark.parametrize("balancers, vip", [(2, VIP), (3, VIP), (2, VIP6)])
+@pytest.mark.parametrize("balancers, vip", [pytest.param(2, VIP, marks=pytest.mark.long), (3, VIP), (2, VIP6)])
 def test_a_brief_loss_of_carrier_on_the_owner_moves_no_vip(cluster, balancers, vip):
     c = cluster(balancers, vip)
     for seconds in (0.05, 0.1, 0.2, 0.3) * 2:

@@ -290,7 +290,7 @@ def test_the_vip_can_be_moved_to_a_node_whose_route_comes_with_it(routed, settin
 
 
 @pytest.mark.exclusive
-@pytest.mark.parametrize("balancers", [2, 3])
+@pytest.mark.parametrize("balancers", [2, pytest.param(3, marks=pytest.mark.long)])
 def test_an_owner_that_keeps_stalling_is_replaced(routed, balancers):
     s = routed(balancers).start()
     began = time.monotonic()

@@ -28,10 +28,10 @@ as_root unshare --net true 2>/dev/null || skip 'network namespaces need root on 
 unset container
 
 # Results must not depend on the host's OpenSSL configuration. One that prefers P-384 also makes each handshake costly.
-export OPENSSL_CONF="${OPENSSL_CONF-/dev/null}"
+export OPENSSL_CONF="${OPENSSL_CONF-$here/harness/openssl.cnf}"
 
 # The tests mostly wait, so it takes several workers to keep a CPU busy.
-jobs=$((5 * $(nproc)))
+jobs=$((6 * $(nproc)))
 [ "$jobs" -le 24 ] || jobs=24
 
 # TMPDIR is not used because the path of a UNIX socket is limited to 107 bytes.

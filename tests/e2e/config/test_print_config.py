@@ -125,6 +125,18 @@ def test_defaults_that_follow_other_keys_are_not_pinned(tmp_path):
     assert not re.findall("max_ttl|database|client_auth|entrypoint_tls|placeholder", output)
 
 
+@pytest.mark.parametrize("mode", ["http", "tcp", "passthrough"])
+def test_defaults_that_mean_something_else_when_written_are_left_out(tmp_path, mode):
+    """A written `connect`, for example, also limits the TLS handshake with the server."""
+    compress = "compress = { };" * (mode == "http")
+    (tmp_path / "a.conf").write_text(f'''
+        listeners = ( {{ mode = "{mode}"; bind = 8080; servers = ["127.0.0.1:3000"]; {compress} }} );''')
+    defaults = dict(defaults_in(printed(tmp_path / "a.conf").stdout))
+    assert {"listeners.timeouts.idle", "backends.health.interval"} <= defaults.keys()
+    assert not defaults.keys() & {"listeners.timeouts.connect", "listeners.compress.level", "backends.protocol",
+                                  "backends.health.timeout"}
+
+
 def test_secrets_are_masked_and_other_text_is_kept(tmp_path, monkeypatch):
     monkeypatch.setenv("PLAIN", SECRET)
     password_hash = examples.output_of("openssl", "passwd", "-6", "-salt", SECRET, "x").strip()

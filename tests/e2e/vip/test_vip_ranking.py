@@ -20,7 +20,7 @@ from harness import release
 from harness.lab import Machine, assert_within, inside, ip_batch, wait_until
 from harness.labs.network_lab import await_problem, nft, problems
 from harness.peers.threaded_server import ThreadedServer
-from harness.town import GATEWAY, VIP, VIP6
+from harness.town import GATEWAY, VIP, VIP6, cpu_seconds
 from harness.wire import client_hello
 
 GATEWAY6 = "2001:db8:10::1"
@@ -292,7 +292,10 @@ def test_the_vip_can_be_moved_to_a_node_whose_route_comes_with_it(routed, settin
 @pytest.mark.exclusive
 @pytest.mark.parametrize("balancers", [2, pytest.param(3, marks=pytest.mark.long)])
 def test_an_owner_that_keeps_stalling_is_replaced(routed, balancers):
+    """Only the CPU time within a pause may excuse it as work, not what the control thread has used before."""
     s = routed(balancers).start()
+    while cpu_seconds(f"{s.owner.pid}/task/{s.owner.pid}") < 0.5:
+        s.owner.ask("show stat")
     began = time.monotonic()
     with s.swapping(s.owner):
         successor = s.town.nodes[wait_until(lambda: (name := s.visit()) != "lb-01" and name, 30, "service")]

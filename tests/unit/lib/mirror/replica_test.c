@@ -282,6 +282,17 @@ Test(replica, a_late_standby_gets_ten_thousand_records_despite_loss)
 	cr_expect(b->used == PORTS && replica_count(a->replica).confirmed == PORTS);
 }
 
+Test(replica, a_standby_that_restarts_gets_the_records_that_it_had_confirmed_at_once)
+{
+	join_all(a, 100);
+	run_ms(20);
+	cr_assert(replica_is_settled(a->replica));
+	restart(b);
+	introduce();
+	run_ms(20);
+	cr_expect_eq(b->used, 100);
+}
+
 Test(replica, a_crash_passes_the_connections_on_and_the_restarted_owner_gets_copies)
 {
 	join_all(a, 100);

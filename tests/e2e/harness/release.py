@@ -19,7 +19,8 @@ import pytest
 from harness import debian
 
 SOURCE = Path(__file__).resolve().parents[3]
-COMMITS = re.findall(r"(?m)^\w+", (SOURCE / "tests/releases.txt").read_text())
+VERSIONS = dict(re.findall(r"(?m)^(\w+) (\S+)$", (SOURCE / "tests/releases.txt").read_text()))
+COMMITS = list(VERSIONS)
 FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH = COMMITS[:6]
 LATEST = COMMITS[-1]
 HELPERS = ["aegislb-acme", "aegislb-alert"]
@@ -36,7 +37,7 @@ def since(commit):
 
 def news():
     """Return what NEWS says about the versions after LATEST, as one line."""
-    return " ".join((SOURCE / "NEWS").read_text().partition("\n0.6.0\n=")[0].split())
+    return " ".join((SOURCE / "NEWS").read_text().partition(f"\n{VERSIONS[LATEST]}\n=")[0].split())
 
 
 @functools.cache

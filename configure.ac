@@ -139,6 +139,8 @@ AS_IF([test "x$enable_sanitize" != xno], [
 	AX_LDFLAGS="-pthread -fsanitize=$enable_sanitize"
 	dnl Relocating ASan's tables would take a third of a short run, and the tests start thousands of processes.
 	AS_CASE([$enable_sanitize], [*address*], [AX_LDFLAGS="$AX_LDFLAGS -no-pie"])
+	dnl Nothing refers to lib/base/asan.c.
+	AS_CASE([$enable_sanitize], [*address*], [AX_LDFLAGS="$AX_LDFLAGS -Wl,--undefined=asan_options"])
 ], [
 	dnl glibc lowers the level to what it and the compiler support, and to 0 without optimization.
 	AC_MSG_CHECKING([for the level of _FORTIFY_SOURCE])

@@ -19,7 +19,7 @@ aegislb_acme_LDADD = $(ACME_ARCHIVES) $(CURL_LIBS)
 # The daemon starts this program for each notification.
 pkglibexec_PROGRAMS += aegislb-alert
 aegislb_alert_SOURCES = src/alert/main.c
-aegislb_alert_LDADD = $(CURL_LIBS)
+aegislb_alert_LDADD = lib/libbase.a $(CURL_LIBS)
 
 # The dashboard page is compiled into the program. list-sources defines web_assets.
 nodist_src_libaegislb_a_SOURCES = src/dashboard.gen.c

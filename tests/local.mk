@@ -11,7 +11,7 @@ endif
 AM_TESTS_ENVIRONMENT = \
 	CRITERION_OUTPUTS=tap:-; export CRITERION_OUTPUTS; \
 	LSAN_OPTIONS=suppressions='$(abs_srcdir)/tests/lsan.supp':print_suppressions=0; export LSAN_OPTIONS; \
-	ASAN_OPTIONS=detect_leaks=1:abort_on_error=1:handle_sigill=1; export ASAN_OPTIONS; \
+	ASAN_OPTIONS=detect_leaks=1:abort_on_error=1; export ASAN_OPTIONS; \
 	UBSAN_OPTIONS=print_stacktrace=1; export UBSAN_OPTIONS; \
 	TSAN_OPTIONS=halt_on_error=0:second_deadlock_stack=1; export TSAN_OPTIONS; \
 	AEGISLB='$(abs_top_builddir)/aegislb'; export AEGISLB; \

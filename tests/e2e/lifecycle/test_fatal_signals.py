@@ -2,10 +2,12 @@
 
 import re
 import signal
+import subprocess
 from pathlib import Path
 
 import pytest
 
+from harness.actors import AEGISLB
 from harness.lab import SANITIZED, libc
 from harness.labs.process_lab import ONE_SERVER
 from harness.processes import worker_threads
@@ -34,3 +36,12 @@ def test_segmentation_fault_is_delivered(site, name):
         assert re.search("Sanitizer: SEGV", balancer.log())
     else:
         assert status == -signal.SIGSEGV
+
+
+@pytest.mark.parametrize("name", ["aegislb", "aegisctl", "aegislb-acme", "aegislb-alert"])
+def test_asan_reports_the_traps_of_ubsan_without_any_setting(name):
+    options = subprocess.run([Path(AEGISLB).with_name(name), "--version"], env={"ASAN_OPTIONS": "help=1"},
+                             stdin=subprocess.DEVNULL, capture_output=True, text=True).stderr
+    if "AddressSanitizer" not in options:
+        pytest.skip("needs a build with ASan")
+    assert re.search(r"handle_sigill\n.*Current Value: 1", options)

@@ -33,9 +33,14 @@ source_for() {
 	[ -z "$includers" ] || source_for "$(echo "$includers" | sort | head -n 1)"
 }
 
+# A tarball may be unpacked inside some other repository, so this names its own.
+changed_files() {
+	git --git-dir .git diff --name-only --diff-filter=d "$LINT_SINCE" -- &&
+		git --git-dir .git ls-files --others --exclude-standard
+}
+
 changed_sources() {
-	{ git diff --name-only --diff-filter=d "$LINT_SINCE" -- && git ls-files --others --exclude-standard; } |
-		grep -E '^(contrib|lib|src|tests)/.*\.[ch]$' | while read -r file; do source_for "$file"; done | sort -u
+	echo "$changed" | grep -E '^(contrib|lib|src|tests)/.*\.[ch]$' | while read -r file; do source_for "$file"; done | sort -u
 }
 
 # Lists the C files for the slow linters, without the eBPF program.
@@ -95,8 +100,11 @@ run() {
 	esac
 }
 
-if [ -n "${LINT_SINCE-}" ] && ! git --git-dir .git cat-file -e "$LINT_SINCE^{commit}" 2>/dev/null; then
-	echo "lint: $LINT_SINCE is not in the git history, so all files are checked"
+if [ -n "${LINT_SINCE-}" ] && ! changed=$(changed_files 2>/dev/null); then
+	echo "lint: git cannot list the changes since $LINT_SINCE, so all files are checked"
+	LINT_SINCE=''
+elif echo "${changed-}" | grep -q '\.clang-tidy$'; then
+	echo 'lint: the rules of clang-tidy have changed, so all files are checked'
 	LINT_SINCE=''
 fi
 

@@ -149,7 +149,7 @@ def make_lab(labs, layout, seed):
                 applications=applications('health = { type = "none"; };' if seed % 3 == 2 else CHECKED))
 
 
-@pytest.mark.parametrize("layout, seed", [pytest.param("pair", 0, marks=pytest.mark.long), ("pair", 2), ("tiers", 1)])
+@pytest.mark.parametrize("layout, seed", [("pair", 0), ("pair", 2), ("tiers", 1)])
 def test_no_request_fails_while_a_node_can_serve_it(labs, layout, seed):
     check_promise(make_lab(labs, layout, seed), seed)
 

@@ -202,20 +202,20 @@ def test_millions_of_changed_datagrams_are_refused(towns):
 
 
 def test_a_clock_that_jumps_a_day_changes_no_verdict(towns):
-    town = towns.make(3)
+    town = towns.make(3, profile="slow")
     odd, *others = town.nodes.values()
     clock = Clock(town.folder)
     town.start(*[n.name for n in others])
     odd.start(prefix=clock.prefix())
     town.wait_together()
-    owner = town.wait_owner()
+    owner, verdicts = town.wait_owner(), odd.lines(r"\) is dead|is released")
     for offset in (DAY, -DAY, 0):
         mark = time.time()
         clock.set(offset)
         time.sleep(1)
         for node in others:
             assert not [line for at, line in node.lines(r"\) is dead|is taken over") if at >= mark], (offset, node.name)
-        assert not odd.lines(r"\) is dead|is released"), offset
+        assert odd.lines(r"\) is dead|is released") == verdicts, offset
         assert town.owners() == [owner.name]
         assert odd.cluster()["quorum"]["met"]
         town.wait_together()

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from harness import release
-from harness.lab import wait_until
+from harness.lab import assert_within, wait_until
 from harness.labs.discovery_lab import NO_DNS, PASSWORD, login, node, router  # noqa: F401
 from harness.peers.docker_mock import Docker
 
@@ -101,10 +101,14 @@ def test_removed_service_ends_after_a_minute_and_raises_no_alarm(lb, engine):
     began = clock.now()
     engine.go("web")
     await_absent(lb)
-    clock.skip(54)
+    clock.skip(45)
     engine.come("other", lb.page("other"), **router("other", "Host(`b.test`)"))  # a new list must not renew the minute
-    wait_until(lambda: lb.get("a.test") != 503, 12, "the end of the service")
+    lb.wait("b.test", "other")
+    assert lb.get("a.test") == 503 or clock.now() - began >= 60
+    clock.skip(10)
+    wait_until(lambda: lb.get("a.test") != 503, 30, "the end of the service")
     assert lb.get("a.test") == 404 and clock.now() - began >= 60
+    assert_within(clock.now() - began, 75, "seconds until the service ends")
     assert "docker:web" not in lb.ctl("show", "backend").stdout and not lb.problems("container_down")
 
 

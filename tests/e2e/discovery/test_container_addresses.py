@@ -121,9 +121,10 @@ def test_silent_event_stream_is_noticed(clock, lb, engine):
     wait_until(lambda: engine.asked.count("/v1.41/containers/json") >= 2, what="the list that follows a reload")
     silent, engine.listeners = engine.listeners, []
     swap_addresses(lb, engine)
-    time.sleep(0.5 * SLOW)  # a node that has not yet read that list would need the real minute
-    clock.skip(60)
-    wait_until(lambda: lb.get("a.test") == "a", 75, "the periodic list")
+    for _ in range(12):  # one step of a minute would make a running request to Docker time out
+        time.sleep(0.1 * SLOW)
+        clock.skip(5)
+    wait_until(lambda: lb.get("a.test") == "a", 15, "the periodic list")
     wait_until(lambda: engine.listeners, what="a new event stream")
     assert silent and not lb.problems("discovery_failed")
 

@@ -94,6 +94,7 @@ class DoorsLab(contextlib.ExitStack):
         print(self.daemon.conf.read_text(), checked.stderr, sep="\n")
         assert checked.returncode == 0
         reply = self.daemon.ask("reload")
+        assert reply is not None, f"the daemon has exited:\n{self.daemon.log.read_text()[-8000:]}"
         assert "refused" not in reply and "failed" not in reply, reply
         return doors_in(checked.stderr, "warning: ")
 

@@ -27,7 +27,7 @@ as_root unshare --net true 2>/dev/null || skip 'network namespaces need root on 
 # Advice about loopback differs in a container.
 unset container
 
-# Results must not depend on the host's OpenSSL configuration. One that prefers P-384 also makes each handshake costly.
+# The host's OpenSSL configuration may prefer P-384, which makes each handshake several times as costly.
 export OPENSSL_CONF="${OPENSSL_CONF-$here/harness/openssl.cnf}"
 
 # The tests mostly wait, so it takes several workers to keep a CPU busy.

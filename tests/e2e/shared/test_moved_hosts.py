@@ -123,6 +123,11 @@ def test_a_bind_changes_between_one_address_and_all(pair):
                        == is_wildcard, what="the status server")
             assert status_of(node, "a") == "200"
 
+    def occupy_status_port():
+        """A replaced address stays bound for a moment after it has stopped taking new connections."""
+        with contextlib.suppress(OSError):
+            return pair.nodes[1].listen(8081, "127.0.0.3")
+
     assert apply("*") == 0
     for node in pair.nodes:  # root opens the sockets at a start, and the user aegislb at a reload
         node.stop()
@@ -136,7 +141,7 @@ def test_a_bind_changes_between_one_address_and_all(pair):
     await_binds(True)
     assert apply("127.0.0.1") == 0
     await_binds(False)
-    with pair.nodes[1].listen(8081, "127.0.0.3"):
+    with wait_until(occupy_status_port, what="the replaced wildcard socket to close"):
         assert apply("*") == 1
     await_binds(False)
     assert apply("*") == 0

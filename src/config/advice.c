@@ -261,19 +261,6 @@ static bool warn_cookies(struct config_reader *r, const config_setting_t *s,
 
 /* --- literal strings --- */
 
-/* Writing a literal star as %2A avoids the warning. */
-static void warn_star(struct config_reader *r, const config_setting_t *path)
-{
-	const char *text = path ? config_setting_get_string(path) : "";
-	char quoted[CONFIG_QUOTED_MAX];
-
-	if (strchr(text, '*'))
-		config_warning(r, path,
-			"found %s, but * is not a wildcard in a path; remove it, because paths "
-			"already match by prefix",
-			config_quoted(text, quoted));
-}
-
 /* Recognises the variable syntax of nginx, HAProxy and Apache. */
 static bool has_variable(const char *value)
 {
@@ -445,8 +432,6 @@ static void advise_backend(struct config_reader *r, const config_setting_t *s,
 static void advise_route(struct config_reader *r, const config_setting_t *s,
 	const struct config_listener *l, const struct config_route *route)
 {
-	warn_star(r, config_setting_get_member(s, "path"));
-	warn_star(r, config_setting_get_member(s, "path_prefix"));
 	warn_loop(r, s, l, route);
 	if (route->middleware)
 		warn_headers(r, s, &route->middleware->headers);

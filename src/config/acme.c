@@ -282,7 +282,7 @@ static void warn_uncovered(struct plan *p, size_t index)
 		const char *name = route->names[i], *why = config_acme_why_not(p->acme, name);
 
 		if (!route->is_away && !is_address(name) && !is_covered(p, name))
-			config_warning(p->r, at ? at : listener_key(p),
+			config_warning_unlisted(p->r, at ? at : listener_key(p),
 				"no certificate of this listener covers \"%s\", so clients will "
 				"see a name mismatch; %s",
 				name,

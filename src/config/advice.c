@@ -53,7 +53,7 @@ static void warn_nonlocal(
 {
 	for (size_t i = 0; i < l->n_binds; i++)
 		if (config_bind_is_nonlocal(r->config, &l->binds[i]))
-			config_warning(r, element(s, "bind", i),
+			config_warning_unlisted(r, element(s, "bind", i),
 				"found \"%s\": no local interface has this address; clients cannot "
 				"connect until it is added",
 				l->binds[i].text);
@@ -98,7 +98,7 @@ static void warn_foreign_bind(struct config_reader *r, const config_setting_t *s
 	char text[ADDR_TEXT_MAX];
 
 	if (!addr_is_local(&r->config->cluster.bind))
-		config_warning(r, config_setting_get_member(s, "bind"),
+		config_warning_unlisted(r, config_setting_get_member(s, "bind"),
 			"found \"%s\": no local interface has this address; the cluster cannot "
 			"work until it is added",
 			addr_format(&r->config->cluster.bind, text));
@@ -352,7 +352,7 @@ void config_advise_names(struct config_reader *r, const config_setting_t *s,
 
 		if (config_lacks_certificate(tls->certs, name) &&
 			!config_has_own_certificate(tls, name))
-			config_warning(r, element(s, "host", i),
+			config_warning_unlisted(r, element(s, "host", i),
 				"no certificate of this listener covers \"%s\", so clients will "
 				"see a name mismatch; %s",
 				name,
@@ -375,9 +375,9 @@ static void warn_certificates(
 		const char *trouble = cert_trouble(cert, (int64_t)time(NULL));
 
 		if (trouble)
-			config_warning(r, list, "%s %s", cert->path, trouble);
+			config_warning_unlisted(r, list, "%s %s", cert->path, trouble);
 		if (cert->n_names == CERT_NAMES_MAX)
-			config_warning(r, list,
+			config_warning_unlisted(r, list,
 				"%s reaches the limit of %d names; further names are not used",
 				cert->path, CERT_NAMES_MAX);
 	}
@@ -448,7 +448,7 @@ void config_advise(
 	char advice[CONFIG_ADVICE_SIZE];
 
 	if (config_forgotten_cluster(c, advice))
-		config_warning(r, root, "%s", advice);
+		config_warning_unlisted(r, root, "%s", advice);
 	/* A file without cluster.bind suits every node, including the one that it names as a peer. */
 	if (cluster && config_setting_get_member(cluster, "bind")) {
 		warn_foreign_bind(r, cluster);

@@ -325,9 +325,10 @@ struct config {
 	struct tls_client *tls_clients;	      /* a list of all client TLS contexts */
 	const char **identity_headers; /* carry certificate subjects; removed on every listener */
 	size_t n_identity_headers;
-	const struct open_door *open_doors; /* a list; see explain/doors/doors.h */
-	struct redact_secrets secrets;	    /* to mask in what is quoted from a response */
-	uint64_t digest;		    /* compared between nodes: config/digest.h */
+	const struct config_listed_warnings *warnings; /* see config/reader/errors.h */
+	const struct open_door *open_doors;	       /* a list; see explain/doors/doors.h */
+	struct redact_secrets secrets; /* to mask in what is quoted from a response */
+	uint64_t digest;	       /* compared between nodes: config/digest.h */
 	struct span sections; /* by which nodes name their differences: config/sections.h */
 };
 

@@ -53,8 +53,9 @@ static void read_socket(struct config_reader *r, const config_setting_t *s, void
 		return;
 	memcpy(to, &path, sizeof(path));
 	if (stat(path, &st) < 0)
-		config_warning(r, s, "found \"%s\": %s; discovery starts when Docker is available",
-			path, strerror(errno));
+		config_warning_unlisted(r, s,
+			"found \"%s\": %s; discovery starts when Docker is available", path,
+			strerror(errno));
 }
 
 static bool belongs_to(const char *listener, const char *entrypoint)

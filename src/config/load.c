@@ -423,6 +423,8 @@ static void read_config(void *arg)
 	struct config_reader *r = l->reader;
 
 	r->config = config_new(r->arena, l->file);
+	r->errors->listed = arena_alloc(r->arena, sizeof(*r->errors->listed));
+	r->config->warnings = r->errors->listed;
 	if (!r->text || !config_parse(r->text, &l->parsed, r->errors))
 		return;
 	if (config_lookup(&l->parsed, "shared") && !config_shared_begin(r, &l->shared, &l->parsed))

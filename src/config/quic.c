@@ -37,7 +37,7 @@ void config_check_quic(
 			"and GnuTLS, or use mode = \"passthrough\"");
 	else if (l->mode == MODE_HTTP && outdated) {
 		/* An error would keep this node from loading a configuration that it shares. */
-		config_warning(r, quic, CONFIG_OUTDATED_GNUTLS, outdated);
+		config_warning_unlisted(r, quic, CONFIG_OUTDATED_GNUTLS, outdated);
 		l->quic = false;
 		l->lacks_http3 = true;
 	}

@@ -208,7 +208,20 @@ static void drop_empty_line(struct answer *a)
 		a->text[--a->n] = '\0';
 }
 
-enum client_status client_run(const char *socket_path, const char *command, char **ret_answer)
+/* Waits for the reply to `set severity-output`, which shows that the daemon is alive, and lifts the timeout. */
+static int await_daemon(int fd)
+{
+	char first;
+
+	while (recv(fd, &first, 1, MSG_PEEK) < 0)
+		if (errno != EINTR)
+			return errno;
+	wait_at_most(fd, 0);
+	return 0;
+}
+
+static enum client_status run(
+	const char *socket_path, const char *command, bool is_slow, char **ret_answer)
 {
 	struct answer a = {0};
 	enum client_status status;
@@ -218,6 +231,8 @@ enum client_status client_run(const char *socket_path, const char *command, char
 	if (fd < 0)
 		return unreachable(socket_path, -fd);
 	error = send_command(fd, command);
+	if (!error && is_slow)
+		error = await_daemon(fd);
 	if (!error)
 		error = receive_all(fd, &a);
 	close(fd);
@@ -225,10 +240,25 @@ enum client_status client_run(const char *socket_path, const char *command, char
 		free(a.text);
 		return unreachable(socket_path, error);
 	}
+	/* Without a second empty line, the daemon ended before it had run the command. */
+	if (is_slow && !text_ends(a.text, "\n\n")) {
+		free(a.text);
+		return unreachable(socket_path, ECONNRESET);
+	}
 	status = take_prefix(&a);
 	drop_empty_line(&a);
 	*ret_answer = a.text;
 	return status;
+}
+
+enum client_status client_run(const char *socket_path, const char *command, char **ret_answer)
+{
+	return run(socket_path, command, false, ret_answer);
+}
+
+enum client_status client_run_slow(const char *socket_path, const char *command, char **ret_answer)
+{
+	return run(socket_path, command, true, ret_answer);
 }
 
 char *client_json_command(const char *socket_path, const char *command)

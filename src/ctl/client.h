@@ -18,6 +18,9 @@ enum client_status client_stream(const char *socket, const char *command, char *
  * if the daemon is unreachable. */
 enum client_status client_run(const char *socket, const char *command, char **ret_answer);
 
+/* Does the same for a command that may take longer than CLIENT_WAIT_S. */
+enum client_status client_run_slow(const char *socket, const char *command, char **ret_answer);
+
 /* Returns the line that asks for the JSON form of `command`, which the caller frees. Prints an error
  * and returns NULL if the daemon is unreachable, or is a release without that form. */
 char *client_json_command(const char *socket, const char *command);

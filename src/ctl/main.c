@@ -15,6 +15,7 @@
 #include "ctl/status_data.h"
 #include "ctl/terminal.h"
 #include "paths/paths.h"
+#include "wording/replies.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -197,6 +198,28 @@ static int pass_on_json(const char *socket, const char *command)
 	return result;
 }
 
+/* The warnings about the file go to stderr, as those of `aegislb -c` do. */
+static int reload(const char *socket)
+{
+	char *text;
+	enum client_status status = client_run_slow(socket, "reload", &text);
+	int result =
+		status == CLIENT_REFUSED ? refused(socket, "reload", text) : exit_status(status);
+
+	if (status == CLIENT_OK) {
+		for (const char *line = text; *line;) {
+			size_t n = strcspn(line, "\n");
+
+			fprintf(text_starts(line, REPLY_WARNING) ? stderr : stdout, "%.*s\n",
+				(int)n, line);
+			line += n + (line[n] != '\0');
+		}
+		unapplied_warn(socket, text);
+	}
+	free(text);
+	return result;
+}
+
 /* Escapes and joins the arguments; a single argument is sent as is. Returns NULL if out of
  * memory or if an argument contains a newline. */
 static char *join(char *const *words, int n)
@@ -233,9 +256,12 @@ static int run_raw(const struct call *c)
 		fputs("aegisctl: a command must be one line\n", stderr);
 		return EX_USAGE;
 	}
-	status = c->json ? pass_on_json(c->socket, line) : pass_on(c->socket, line);
-	if (status == EXIT_SUCCESS && strcmp(line, "reload") == 0)
-		unapplied_warn(c->socket);
+	if (c->json)
+		status = pass_on_json(c->socket, line);
+	else if (strcmp(line, "reload") == 0)
+		status = reload(c->socket);
+	else
+		status = pass_on(c->socket, line);
 	free(line);
 	return status;
 }

@@ -30,7 +30,8 @@ const char *discovered_end(struct adding *a, const config_setting_t *s)
 		return "out of memory";
 	}
 	for (size_t i = 0; !a->is_quiet && i < report.n_errors + report.n_warnings; i++)
-		config_errors_add(a->errors, CONFIG_WARNING, config_place_of(&a->own, s), "%s",
+		config_errors_add(a->errors, CONFIG_WARNING_UNLISTED, config_place_of(&a->own, s),
+			"%s",
 			after_colon(i < report.n_errors ? report.errors[i]
 							: report.warnings[i - report.n_errors]));
 	if (report.n_errors > 0)

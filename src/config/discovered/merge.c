@@ -88,7 +88,7 @@ static bool is_for(const config_setting_t *known, const char *entrypoint)
 
 static void ignore_file(struct config_reader *r, const char *path, const char *why)
 {
-	config_errors_add(r->errors, CONFIG_WARNING, (struct config_place){.file = path},
+	config_errors_add(r->errors, CONFIG_WARNING_UNLISTED, (struct config_place){.file = path},
 		"%s; ignored until Docker responds", why);
 }
 

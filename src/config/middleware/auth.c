@@ -50,7 +50,7 @@ static void read_shared_users(
 	auth->users = users_parse_file(file->data, why);
 	if (!auth->users)
 		config_error_why(r, s, why, USERS_EXPECTED);
-	else if (!r->certs && users_warning(auth->users))
+	else if (users_warning(auth->users))
 		config_warning(r, s, "%s: %s", file->path, users_warning(auth->users));
 }
 
@@ -76,7 +76,7 @@ void config_read_auth_users(struct config_reader *r, const config_setting_t *s, 
 	if (!auth->users)
 		config_error_why(r, s, why, USERS_EXPECTED);
 	else if (!r->certs && users_warning(auth->users))
-		config_warning(r, s, "%s: %s", auth->file, users_warning(auth->users));
+		config_warning_unlisted(r, s, "%s: %s", auth->file, users_warning(auth->users));
 }
 
 /* Reads `entries` into the struct config_auth at `to`. Errors never quote a hash. */
@@ -101,7 +101,7 @@ static void read_entries(struct config_reader *r, const config_setting_t *s, voi
 	auth->users = text ? users_parse(text, why) : NULL;
 	if (!auth->users)
 		config_error(r, s, "%s", why);
-	else if (!r->certs && users_warning(auth->users))
+	else if (!(r->certs && r->is_discovery) && users_warning(auth->users))
 		config_warning(r, s, "%s", users_warning(auth->users));
 }
 

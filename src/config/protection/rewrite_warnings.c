@@ -146,7 +146,7 @@ static void report(struct search *s, const config_setting_t *routes, uint16_t op
 	*entry = (struct refused_rewrite){s->refused, &l->routes[open], guard};
 	s->refused = entry;
 	if (open < l->n_routes - l->n_discovered)
-		config_warning(s->reader, config_element(routes, open),
+		config_warning_unlisted(s->reader, config_element(routes, open),
 			"rewrites the path, so requests that would bypass the protection of the "
 			"route at line %d get 403; to serve them, add a route with the same "
 			"protection for the path before the rewrite",

@@ -16,6 +16,7 @@ enum { MESSAGE_BYTES = 8192 };
 struct config_message {
 	char *text;
 	unsigned order, number;
+	unsigned place_bytes; /* the length of "FILE:LINE: " in `text`, or 0 */
 	enum config_severity severity;
 };
 
@@ -34,8 +35,8 @@ static char *escaped_copy(const char *text)
 	return copy;
 }
 
-static void append(
-	struct config_errors *e, enum config_severity severity, unsigned order, const char *text)
+static void append(struct config_errors *e, enum config_severity severity, unsigned order,
+	unsigned place_bytes, const char *text)
 {
 	struct config_message *all = realloc(e->messages, (e->n_messages + 1) * sizeof(*all));
 	char *copy = all ? escaped_copy(text) : NULL;
@@ -46,8 +47,8 @@ static void append(
 		config_errors_out_of_memory(e);
 		return;
 	}
-	all[e->n_messages] =
-		(struct config_message){copy, order, (unsigned)e->n_messages, severity};
+	all[e->n_messages] = (struct config_message){
+		copy, order, (unsigned)e->n_messages, place_bytes, severity};
 	e->n_messages++;
 }
 
@@ -79,7 +80,7 @@ void config_errors_add(struct config_errors *e, enum config_severity severity,
 	vsnprintf(text + n, sizeof(text) - (size_t)n, fmt, ap);
 	va_end(ap);
 	add_sandbox_hint(text);
-	append(e, severity, at.order, text);
+	append(e, severity, at.order, (unsigned)n, text);
 }
 
 void config_errors_out_of_memory(struct config_errors *e)
@@ -93,7 +94,8 @@ void config_errors_forgive(struct config_errors *e)
 	if (e->out_of_memory)
 		return;
 	for (size_t i = 0; i < e->n_messages; i++)
-		e->messages[i].severity = CONFIG_WARNING;
+		if (e->messages[i].severity == CONFIG_ERROR)
+			e->messages[i].severity = CONFIG_WARNING_UNLISTED;
 	e->n_warnings += e->n_errors;
 	e->n_errors = 0;
 }
@@ -115,8 +117,9 @@ static void note_omitted(struct config_errors *e)
 
 	snprintf(text, sizeof(text), "%zu more are not shown", omitted);
 	if (omitted > 0)
-		append(e, e->n_errors > CONFIG_MESSAGES_MAX ? CONFIG_ERROR : CONFIG_WARNING, 0,
-			text);
+		append(e,
+			e->n_errors > CONFIG_MESSAGES_MAX ? CONFIG_ERROR : CONFIG_WARNING_UNLISTED,
+			0, 0, text);
 }
 
 /* The copies of an inherited setting repeat the messages about it. */
@@ -139,6 +142,23 @@ static void drop_repeats(struct config_errors *e)
 	e->n_messages = n;
 }
 
+static void keep_listed(const struct config_errors *e, struct config_listed_warnings *listed)
+{
+	for (size_t i = 0; i < e->n_messages; i++) {
+		const struct config_message *m = &e->messages[i];
+		struct config_listed_warning *w;
+
+		if (m->severity == CONFIG_ERROR || m->severity == CONFIG_WARNING_UNLISTED ||
+			++listed->n > CONFIG_LISTED_MAX)
+			continue;
+		w = &listed->first[listed->n - 1];
+		w->severity = m->severity;
+		snprintf(w->place, sizeof(w->place), "%.*s", (int)(m->place_bytes - strlen(": ")),
+			m->text);
+		snprintf(w->text, sizeof(w->text), "%s", m->text + m->place_bytes);
+	}
+}
+
 void config_errors_report(struct config_errors *e, struct config_report *ret)
 {
 	char **errors = calloc(e->n_messages + 1, sizeof(char *));
@@ -148,6 +168,8 @@ void config_errors_report(struct config_errors *e, struct config_report *ret)
 		qsort(e->messages, e->n_messages, sizeof(*e->messages), by_order);
 	note_omitted(e);
 	drop_repeats(e);
+	if (e->listed)
+		keep_listed(e, e->listed);
 	*ret = (struct config_report){.errors = errors, .warnings = warnings};
 	for (size_t i = 0; i < e->n_messages; i++) {
 		if (!errors || !warnings)

@@ -5,12 +5,31 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum config_severity { CONFIG_WARNING, CONFIG_ERROR };
+/* Every warning is printed and logged. They differ in what `show problems` does with them. */
+enum config_severity {
+	CONFIG_WARNING,		    /* listed for as long as this configuration runs */
+	CONFIG_WARNING_OF_KEY_TYPE, /* listed until certificate files with another key type are loaded */
+	/* Not listed, because a problem reports the same, or because it can end without a reload. */
+	CONFIG_WARNING_UNLISTED,
+	CONFIG_ERROR,
+};
 
 struct config_place {
 	const char *file;
 	unsigned line;	/* 0: the whole file */
 	unsigned order; /* the line's number through all included files; the sort key */
+};
+
+enum { CONFIG_LISTED_MAX = 10 };
+
+/* The warnings that a configuration keeps for `show problems`, in the order of the file. */
+struct config_listed_warnings {
+	size_t n; /* only the first CONFIG_LISTED_MAX are stored */
+	struct config_listed_warning {
+		enum config_severity severity;
+		char place[256]; /* "FILE:LINE" */
+		char text[1024];
+	} first[CONFIG_LISTED_MAX];
 };
 
 /* A zeroed struct is empty. */
@@ -20,6 +39,7 @@ struct config_errors {
 	size_t n_errors, n_warnings; /* including omitted ones */
 	bool out_of_memory;
 	struct config_needs *needs; /* the other result of a load, valid or not; may be NULL */
+	struct config_listed_warnings *listed; /* filled by config_errors_report(); may be NULL */
 };
 
 /* The finished messages, without newlines. */
@@ -40,7 +60,7 @@ void config_errors_add(struct config_errors *e, enum config_severity severity,
 /* Records that memory ran out. The report will hold this error alone. */
 void config_errors_out_of_memory(struct config_errors *e);
 
-/* Turns all errors so far into warnings, except running out of memory. */
+/* Turns all errors so far into unlisted warnings, except running out of memory. */
 void config_errors_forgive(struct config_errors *e);
 
 /* Moves the messages into a report and empties e. */

@@ -192,6 +192,26 @@ void config_warning(struct config_reader *r, const config_setting_t *at, const c
 	va_end(ap);
 }
 
+void config_warning_of_key_type(
+	struct config_reader *r, const config_setting_t *at, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	add_message(r, CONFIG_WARNING_OF_KEY_TYPE, at, fmt, ap);
+	va_end(ap);
+}
+
+void config_warning_unlisted(
+	struct config_reader *r, const config_setting_t *at, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	add_message(r, CONFIG_WARNING_UNLISTED, at, fmt, ap);
+	va_end(ap);
+}
+
 const char *config_quoted(const char *text, char buf[CONFIG_QUOTED_MAX])
 {
 	char redacted[CONFIG_QUOTED_MAX];

@@ -82,6 +82,12 @@ void config_error(struct config_reader *r, const config_setting_t *at, const cha
 void config_warning(struct config_reader *r, const config_setting_t *at, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 
+/* The same for a warning that depends on more than the file. See enum config_severity. */
+void config_warning_of_key_type(struct config_reader *r, const config_setting_t *at,
+	const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+void config_warning_unlisted(struct config_reader *r, const config_setting_t *at, const char *fmt,
+	...) __attribute__((format(printf, 3, 4)));
+
 /* Reports `found VALUE; expected EXPECTED`. */
 void config_error_found(struct config_reader *r, const config_setting_t *at, const char *expected);
 

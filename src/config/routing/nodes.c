@@ -104,13 +104,15 @@ static void check_route(struct config_reader *r, const struct user *u)
 	/* The site has had the same warning. */
 	if (site != u->route && includes(u->route, site) && site->forward == u->route->forward)
 		return;
+	/* A node that is left out reports both as the problem nodes_unavailable. */
 	if (c->cluster.name && why)
-		config_warning(r, u->nodes,
+		(config_route_leaves_out(u->route, c->node) ? config_warning_unlisted
+							    : config_warning)(r, u->nodes,
 			"other nodes cannot forward the requests, because %s; their clients get "
 			"503",
 			why);
 	else if (why && config_route_leaves_out(u->route, c->node))
-		config_warning(r, u->nodes,
+		config_warning_unlisted(r, u->nodes,
 			"this node is \"%s\" and is in no cluster, so the clients get 503",
 			c->node);
 }

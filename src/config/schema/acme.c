@@ -243,7 +243,7 @@ static void read_import(struct config_reader *r, const config_setting_t *s, void
 	if (!*store)
 		config_error_why(r, s, why, expected);
 	else if ((*store)->n_skipped > 0)
-		config_warning(r, s,
+		config_warning_unlisted(r, s,
 			"skipped %zu of its certificates and accounts; the first is %s",
 			(*store)->n_skipped, why);
 }

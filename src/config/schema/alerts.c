@@ -108,8 +108,8 @@ static void reject_file(struct config_reader *r, const config_setting_t *s,
 
 	if (!r->must_serve && !is_already_unusable(r->running, path))
 		return config_error_why(r, s, why, expected);
-	config_warning(r, s, "%s: %s; this node sends no alerts to the target until the file loads",
-		path, why);
+	config_warning_unlisted(r, s,
+		"%s: %s; this node sends no alerts to the target until the file loads", path, why);
 	t->unusable = arena_printf(r->arena, "%s%s%s (%s)", t->unusable ? t->unusable : "",
 		t->unusable ? ", " : "", path, why);
 }

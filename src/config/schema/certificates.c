@@ -110,7 +110,7 @@ static void on_file_problem(void *arg, const char *path, const char *why, bool i
 
 	config_quoted(path, quoted);
 	if (is_warning)
-		config_warning(l->r, setting_of(l, path), "skipped %s: %s", quoted, why);
+		config_warning_unlisted(l->r, setting_of(l, path), "skipped %s: %s", quoted, why);
 	else
 		config_error(l->r, setting_of(l, path),
 			"%s: %s; expected a certificate, its chain and its key in PEM", quoted,
@@ -136,12 +136,12 @@ static void check_host(struct config_reader *r, const config_setting_t *s,
 
 	if (!hostname_is_address(span_str(host))) {
 		if (!certs_have_assigned(certs, host))
-			config_warning(r, s,
+			config_warning_unlisted(r, s,
 				"does not cover \"%s\", which gets no automatic certificate "
 				"either; add a file for it, or give it a site of its own",
 				host);
 	} else if (cert_open(first) && X509_check_ip_asc(first->leaf, host, 0) == 0) {
-		config_warning(r, s,
+		config_warning_unlisted(r, s,
 			"clients of \"%s\" send no name and get the listener's first certificate, "
 			"which lacks that address; put one with the address first",
 			host);

@@ -71,7 +71,7 @@ static void read_interface(struct config_reader *r, const config_setting_t *s, v
 		return;
 	}
 	if (if_nametoindex(name) == 0)
-		config_warning(r, s,
+		config_warning_unlisted(r, s,
 			"found \"%s\": this interface does not exist; the daemon cannot start "
 			"without it",
 			name);
@@ -133,7 +133,7 @@ static void default_interface(
 
 	addr_to_ipv6(&vip->addr, ip.bytes);
 	if (!running && !if_indextoname(vipaddr_interface_for(&ip), name))
-		config_warning(r, s,
+		config_warning_unlisted(r, s,
 			"there is no route to %s; the daemon needs one, or the VIP's interface",
 			vip->text);
 	vip->interface = arena_strdup(r->arena, running ? running->interface : name);
@@ -475,7 +475,7 @@ static void default_bind(
 	if (r->running && r->running->cluster.name)
 		c->bind = r->running->cluster.bind;
 	else if (!find_bind(c, &c->bind))
-		config_warning(r, s,
+		config_warning_unlisted(r, s,
 			"there is no route to the peers; the daemon needs one, or cluster.bind");
 	else if (c->bind.port == 0)
 		c->bind.port = CONFIG_CLUSTER_PORT;

@@ -85,7 +85,7 @@ static void check_files(
 	else if (!trust && crl && path == policy->crl)
 		config_error_why(r, crl, why, CRL_EXPECTED);
 	else if (warning && crl)
-		config_warning(r, crl, "the file %s", warning);
+		config_warning_unlisted(r, crl, "the file %s", warning);
 	mtls_trust_drop(trust);
 }
 

@@ -76,7 +76,7 @@ static void read_address(struct config_reader *r, const config_setting_t *s, voi
 	if (!text[0] || strlen(redis->address) > SOCKET_NAME_MAX)
 		config_error_found(r, s, "a socket whose full path has at most 107 bytes");
 	else if (access(redis->address, F_OK) < 0)
-		config_warning(r, s,
+		config_warning_unlisted(r, s,
 			"found \"%s\": %s; on_failure applies until Redis is available",
 			redis->address, strerror(errno));
 }

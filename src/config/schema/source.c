@@ -15,7 +15,7 @@ static void check_address(
 		if (config_same_ip(&l->all[i], &l->all[j]))
 			return config_error_why(r, at, "it is listed twice", "unique addresses");
 	if (!addr_is_local(&l->all[i]))
-		config_warning(r, at,
+		config_warning_unlisted(r, at,
 			"found \"%s\", which is not an address of this machine; it is skipped "
 			"until "
 			"it is added",

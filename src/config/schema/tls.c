@@ -217,7 +217,7 @@ static void check_ciphers(
 
 		if (!usable[cert->kind] &&
 			!(usable[other] && has_alternative(tls->certs, cert, other)))
-			config_warning(r, s,
+			config_warning_of_key_type(r, s,
 				"no cipher works with the %s certificate %s, so TLS 1.2 clients "
 				"cannot connect; add one such as ECDHE-%s-AES128-GCM-SHA256",
 				cert->key_type, cert->path,

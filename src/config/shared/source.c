@@ -250,7 +250,7 @@ static const char *find_unapplied(struct config_reader *r, const struct config_s
 	if (r->lease ? !path[0] : !sources_find_changed(s->revision, &s->content, buf))
 		return NULL;
 	if (s->from != REVISION_FROM_CALLER)
-		config_errors_add(r->errors, CONFIG_WARNING,
+		config_errors_add(r->errors, CONFIG_WARNING_UNLISTED,
 			(struct config_place){.file = r->config->file}, "%s " SOURCES_CHANGED_TEXT,
 			path);
 	return arena_strdup(r->arena, path);

@@ -79,6 +79,16 @@ static void complete_waiters(struct list *waiting, char *const *errors, size_t n
 	}
 }
 
+static void warn_waiters(struct list *waiting, const struct config_report *report)
+{
+	list_for_each_safe (it, waiting) {
+		struct reload_waiter *w = container_of(it, struct reload_waiter, waits);
+
+		if (w->warn)
+			w->warn(w->arg, report->warnings, report->n_warnings);
+	}
+}
+
 static void complete_revision(
 	struct reload *r, const struct config *c, char *const *lines, size_t n)
 {
@@ -182,6 +192,7 @@ static void apply_config(struct reload *r, struct parse_job *b)
 	if (!cause->same_file)
 		r->refusal[0] = '\0';
 	event_log_add(r->deps.event_log, "reloaded, requested %s", cause->origin);
+	warn_waiters(&r->waiting, &b->report);
 	complete_waiters(&r->waiting, NULL, 0);
 }
 

@@ -36,6 +36,8 @@ struct reload_waiter {
 	struct list waits;
 	/* Receives no errors on success. The lines are valid during the call. */
 	void (*done)(void *arg, char *const *errors, size_t n_errors);
+	/* Receives the warnings of a successful reload, just before `done`. May be NULL. */
+	void (*warn)(void *arg, char *const *warnings, size_t n_warnings);
 	void *arg;
 };
 

@@ -5,6 +5,7 @@
 #include "control/lifecycle/reload.h"
 #include "control/lifecycle/stop.h"
 #include "control/lifecycle/upgrade.h"
+#include "control/monitoring/problem_sources/sources.h"
 #include "control/routing/announcements/announcements.h"
 #include "daemon/wiring/subsystem.h"
 
@@ -51,6 +52,7 @@ static void report_reload(const struct subsystems *s, struct problems *list)
 		problems_add(list, &problem_reload_refused, NULL,
 			"the last reload was refused, so the previous configuration is in use: %s",
 			reload_refusal(s->reload));
+	problems_of_config_warnings(s, list);
 }
 
 SUBSYSTEM_FREE(reload);

@@ -5,8 +5,11 @@
 #include "control/core/store/store.h"
 #include "control/lifecycle/reload.h"
 #include "control/lifecycle/state/state.h"
+#include "wording/replies.h"
 
 #include <stdlib.h>
+
+enum { WARNINGS_MAX = 50 };
 
 struct reload_state {
 	struct reload_waiter waiter;
@@ -23,6 +26,33 @@ static void on_saved(void *arg)
 	command_resume(s->cmd);
 }
 
+static void begin_line(struct reload_state *s)
+{
+	if (s->lines.len > 0)
+		textbuf_char(&s->lines, '\n');
+}
+
+/* A client without severity output would take any response for an error. */
+static bool can_warn(const struct reload_state *s)
+{
+	return s->cmd->session->severity != SEVERITY_NONE;
+}
+
+static void on_warnings(void *arg, char *const *warnings, size_t n_warnings)
+{
+	struct reload_state *s = arg;
+
+	if (!can_warn(s))
+		return;
+	for (size_t i = 0; i < n_warnings && i < WARNINGS_MAX; i++) {
+		begin_line(s);
+		textbuf_fmt(&s->lines, REPLY_WARNING "%s", warnings[i]);
+	}
+	if (n_warnings > WARNINGS_MAX)
+		textbuf_fmt(&s->lines, "\n" REPLY_WARNING "%zu more are in the log",
+			n_warnings - WARNINGS_MAX);
+}
+
 /* A reload may discard overrides, so the reply waits until the state is saved. */
 static void on_done(void *arg, char *const *errors, size_t n_errors)
 {
@@ -32,9 +62,10 @@ static void on_done(void *arg, char *const *errors, size_t n_errors)
 	for (size_t i = 0; i < n_errors; i++)
 		textbuf_fmt(&s->lines, "%s%s", i > 0 ? "\n" : "", errors[i]);
 	s->refused = n_errors > 0;
-	/* A client without severity output would take any response for an error. */
-	if (!s->refused && s->cmd->session->severity != SEVERITY_NONE)
+	if (!s->refused && can_warn(s) && discarded->len > 0) {
+		begin_line(s);
 		textbuf_span(&s->lines, span_of(discarded->buf, discarded->len));
+	}
 	if (!s->refused)
 		state_save(s->cmd->deps->state);
 	if (!store_wait(s->cmd->deps->store, &s->kept))
@@ -68,7 +99,7 @@ static void run_reload(struct command *cmd)
 	if (!s)
 		return command_error(cmd, "Out of memory.");
 	s->cmd = cmd;
-	s->waiter = (struct reload_waiter){.done = on_done, .arg = s};
+	s->waiter = (struct reload_waiter){.done = on_done, .warn = on_warnings, .arg = s};
 	list_init(&s->waiter.waits);
 	s->kept = (struct store_waiter){.cb = on_saved, .arg = s};
 	cmd->state = s;

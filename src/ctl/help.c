@@ -1,6 +1,7 @@
 #include "ctl/help.h"
 
 #include "base/nearest.h"
+#include "ctl/guesses.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -234,6 +235,8 @@ void help_unknown(const char *line)
 	fprintf(stderr, "aegisctl: unknown command \"%s\"; ", line);
 	if (best[0] && strncmp(line, best, strlen(best)) == 0 && strchr(" ;", line[strlen(best)]))
 		fputs("the running daemon is older than aegisctl\n", stderr);
+	else if (guesses_advice(line, best))
+		fprintf(stderr, "%s\n", guesses_advice(line, best));
 	else if (best[0])
 		fprintf(stderr, "did you mean \"%s\"?\n", best);
 	else

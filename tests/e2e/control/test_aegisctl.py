@@ -56,6 +56,39 @@ def test_near_misses_get_a_suggestion(site):
     assert node.stat("aegis-02", "status") == "no check"
 
 
+GUESSES = {
+    "undrain web/a": ["ready"], "unmaint a.example": ["ready"], "resume": ["ready"], "enable web/a": ["ready"],
+    "disable web/a": ["drain", "maint"], "pause": ["drain", "maint"], "unready": ["drain", "maint"],
+    "logs": ["show trace", "log.access"], "log -f": ["show trace", "log.access"], "tail": ["show trace", "log.access"],
+    "show logs": ["show trace", "log.access"], "restart": ["systemctl restart aegislb", "reload"],
+    "start": ["systemctl start aegislb"], "stop": ["systemctl stop aegislb"], "validate": ["aegislb -c"],
+    "check": ["aegislb -c", "diagnose"], "test a.example": ["aegislb -c", "diagnose"], "list": ["show routes"],
+    "list certs": ["show certs"], "certificates": ["show certs"], "show config": ["--print-config"],
+    "unblock 192.0.2.7": ["unban"], "unleave": ["rejoin"], "unapply": ["rollback"], "join": ["cluster join"],
+    "enable sever web/a": ['did you mean "enable server"']}
+OPPOSITES = {"undrain": "drain", "udrain": "drain", "unmaint": "maint", "demaint": "maint", "unready": "ready",
+             "uban": "ban", "unforget": "forget", "unleave": "leave", "unapply": "apply", "degrade": "upgrade",
+             "unset weight": "set weight"}
+
+
+def test_commands_of_other_programs_lead_to_ours(site):
+    node = start(site)
+    listed = names(offline("help"))
+    for typed, expected in GUESSES.items():
+        result = ctl(node, *typed.split())
+        assert result.returncode == 64 and all(words in result.stderr for words in expected), result.stderr
+        assert node.ask(typed).startswith("Unknown command")
+        for command in re.findall(r"`aegisctl ([a-z]+(?: [a-z]+)*)", result.stderr):
+            assert command in listed | {"help"}, result.stderr
+
+
+def test_no_suggestion_is_the_opposite_of_the_command(site):
+    node = start(site)
+    for typed, opposite in OPPOSITES.items():
+        result = ctl(node, *typed.split())
+        assert result.returncode == 64 and not re.search(rf"\b{opposite}\b", result.stderr.partition(";")[2]), typed
+
+
 def test_every_reading_command_has_json(site):
     node = start(site)
     commands = {name for name in names(node.ask("help")) if name.startswith("show ")} - {"show trace", "show anycast"}

@@ -3,13 +3,18 @@
 #include "control/cluster/faults.h"
 #include "control/cluster/identity.h"
 #include "control/core/json.h"
+#include "control/failover/vip/vip.h"
+#include "textbuf/textbuf.h"
+
+enum { FORGET_COMMANDS_MAX = 10 }; /* they fit a problem's text, even with the longest names */
 
 PROBLEM_KIND(cluster, PROBLEM_WARNING,
 	"A warning of `show cluster`. Those about `quorum = \"none\"` and late heartbeats are "
 	"notices.",
 	"Follow the warning.");
 PROBLEM_KIND(no_quorum, PROBLEM_CRITICAL, "The cluster has no quorum.",
-	"Start or reconnect the missing balancers.", .no_alert = true);
+	"Start or reconnect the missing balancers. If they will not return, `forget` them.",
+	.no_alert = true);
 PROBLEM_KIND(vip_unowned, PROBLEM_CRITICAL, "No node holds a virtual IP (VIP).",
 	"See `show cluster`.", .alert = "vip_ownerless");
 PROBLEM_KIND(member_down, PROBLEM_WARNING, "A cluster member is dead.", "Start it, or `forget` it.",
@@ -35,18 +40,64 @@ static void report_warnings(const struct subsystems *deps, const json_t *warning
 	}
 }
 
+/* Tests whether too few voters are reachable, and nothing shows that the others still run. The
+ * reasons of a pair have their own advice. */
+static bool has_lost_majority(const struct subsystems *deps)
+{
+	struct elect_quorum q;
+
+	if (!deps->vip || cluster_rejection_reason(deps->cluster)[0] ||
+		cluster_connectivity(deps->cluster).left)
+		return false;
+	vip_quorum(deps->vip, &q);
+	return q.voters > 2 && q.alive < q.needed;
+}
+
+/* This node cannot tell dead peers from a partition, so the advice states its condition. */
+static void advise_forget(const struct vip *vip, struct textbuf *out)
+{
+	const char *names[FORGET_COMMANDS_MAX];
+	size_t n = 0, absent = 0, unheard = 0;
+
+	while (n < FORGET_COMMANDS_MAX && (names[n] = vip_next_absent(vip, &absent)))
+		n++;
+	while (n < FORGET_COMMANDS_MAX && (names[n] = vip_next_unheard(vip, &unheard)))
+		n++;
+	if (n == 0)
+		return;
+	textbuf_str(out, "; only if the missing balancers are off and will not return, run ");
+	for (size_t i = 0; i < n; i++)
+		textbuf_fmt(out, "%s`aegisctl forget %s`",
+			i == 0	    ? ""
+			: i + 1 < n ? ", "
+				    : " and ",
+			names[i]);
+	textbuf_str(out, " (if they still run, two nodes can then hold the same VIP)");
+}
+
+static void report_no_quorum(
+	const struct subsystems *deps, const char *reason, struct problems *list)
+{
+	struct textbuf text = {0};
+
+	textbuf_fmt(&text, "%s%s", reason[0] ? ": " : "", reason);
+	if (has_lost_majority(deps))
+		advise_forget(deps->vip, &text);
+	problems_add(list, &problem_no_quorum, deps->process->config->cluster.name, "no quorum%.*s",
+		(int)text.len, text.buf ? text.buf : "");
+	textbuf_release(&text);
+}
+
 static void report_membership(const struct subsystems *deps, struct problems *list)
 {
 	const char *name = deps->process->config->cluster.name;
 	json_t *cluster = name ? cluster_json(deps) : NULL, *item;
 	const json_t *quorum = json_object_get(cluster, "quorum");
-	const char *reason = json_text_of(quorum, "reason");
 	bool is_member_lost = false;
 	size_t i;
 
 	if (json_is_false(json_object_get(quorum, "met")))
-		problems_add(list, &problem_no_quorum, name, "no quorum%s%s", reason[0] ? ": " : "",
-			reason);
+		report_no_quorum(deps, json_text_of(quorum, "reason"), list);
 	json_array_foreach(json_object_get(cluster, "vips"), i, item)
 	{
 		if (!json_text_of(item, "owner")[0])

@@ -37,6 +37,14 @@
 /* The server has not closed the connection, but has sent an invalid body. */
 #define CLUE_BROKEN_BODY "broken_body"
 
+/* The keys of a CORS preflight whose response makes the browser block its request. The cause is that of
+ * any complete response. failure.detail has the missing names, in quotes and separated by commas. */
+#define FAILURE_KEY_CORS_METHODS "cors.methods"
+#define FAILURE_KEY_CORS_HEADERS "cors.headers"
+#define CLUE_CORS_LINE "cors_line" /* the text is the key's line, with those names added */
+#define CLUE_CORS_LABEL                                                                            \
+	"cors_label" /* the route is a container's; the text is the label's last word */
+
 /* What the node knows beyond the cause. It selects more exact advice. Nodes exchange the names. */
 struct failure_clue {
 	char name[16]; /* CLUE_*, or "" */
@@ -73,6 +81,12 @@ struct failure {
 	struct addr client;
 	uint32_t count;
 };
+
+static inline bool failure_is_preflight(const struct failure *f)
+{
+	return strcmp(f->key, FAILURE_KEY_CORS_METHODS) == 0 ||
+	       strcmp(f->key, FAILURE_KEY_CORS_HEADERS) == 0;
+}
 
 static inline bool failure_is_same_kind(const struct failure *a, const struct failure *b)
 {

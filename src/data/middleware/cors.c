@@ -2,6 +2,7 @@
 #include "config/middleware/cors.h"
 
 #include "data/http/respond.h"
+#include "data/middleware/preflight.h"
 #include "data/middleware/variables.h"
 #include "http/bytes.h"
 
@@ -42,10 +43,14 @@ static void grant(const struct middleware_call *call, struct http_edits *edits)
 static enum middleware_result respond_to_preflight(const struct middleware_call *call)
 {
 	const struct config_cors *conf = call->settings;
+	const struct allowed_origin *origin = call->state;
 	struct http_edits edits = {.pool = http_conn_pool(call->x->conn)};
 	const struct http_local_response response = {.status = 200, .edits = &edits};
 	char seconds[24];
 
+	/* Refusing another origin is the purpose of `cors`, and no failure. */
+	if (origin->n > 0)
+		preflight_report_refusals(call->x, call->head, conf);
 	snprintf(seconds, sizeof(seconds), "%llu", (unsigned long long)conf->max_age_ms / 1000);
 	grant(call, &edits);
 	set(&edits, "Access-Control-Allow-Methods", conf->methods);

@@ -259,6 +259,11 @@ static const struct {
 			  "and add it to accept_proxy on <listener>; any program there can then "
 			  "claim any client address. Without a proxy: <fix>"},
 
+	{CLUE_CORS_LINE, "if your pages need that, write this in the route's cors: <clue>"},
+	{CLUE_CORS_LABEL, "if your pages need that, add <names> to the container's label "
+			  "traefik.http.middlewares.NAME.headers.<clue>, or to <key> if the "
+			  "middleware is in the file"},
+
 	{CLUE_LOOPBACK, "the port is open only on loopback: if that is the service, write <clue> "
 			"in servers; otherwise start the service"},
 	{CLUE_OTHER_ADDRESS, "the port is open only on another address of this machine: if that is "
@@ -352,8 +357,14 @@ static const struct advice *advice_of(const struct failure *f)
 	static const struct advice left_restart = {BLAME_CLIENT, NULL,
 		"the client gave up waiting for a restart",
 		"make the application start faster, or run a second copy"};
+	static const struct advice preflight = {BLAME_CLIENT, NULL,
+		"a page asked for <names>, which <key> does not allow, so the browser blocks its "
+		"request",
+		"if your pages need that, add <names> to <key>"};
 	enum end_reason reason = failure_reason(f);
 
+	if (failure_is_preflight(f))
+		return &preflight;
 	if (strcmp(f->key, "restart_wait") == 0)
 		return reason == END_QUEUE_FULL ? &too_many_waiting : &left_restart;
 	if (has_clue(f, CLUE_AUTH_RESPONSE))
@@ -422,6 +433,8 @@ static void write_member(const struct failure *f, struct span name, struct textb
 		textbuf_str(out, f->clue.text);
 	else if (span_eq(name, span_str("detail")))
 		textbuf_str(out, f->detail);
+	else if (span_eq(name, span_str("names"))) /* a long row arrives without its detail */
+		textbuf_str(out, f->detail[0] ? f->detail : "a name");
 	else if (span_eq(name, span_str("header")))
 		textbuf_str(out, f->clue.text[0] ? f->clue.text : "NAME");
 	else if (span_eq(name, span_str("labels")))

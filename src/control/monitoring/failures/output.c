@@ -90,13 +90,17 @@ void failure_item_summary(const struct failure_item *item, struct textbuf *out)
 	const char *plural = f->count == 1 ? "" : "s";
 	uint64_t age_s = item->row.last_age_ms / 1000;
 
-	if (f->status >= 400)
+	if (failure_is_preflight(f))
+		textbuf_fmt(out, "%" PRIu32 " CORS preflight%s refused", f->count,
+			f->count == 1 ? " was" : "s were");
+	else if (f->status >= 400)
 		textbuf_fmt(out, "%" PRIu32 " request%s got %u", f->count, plural, f->status);
 	else if (f->status >= 200)
 		textbuf_fmt(out, "%" PRIu32 " response%s broke off", f->count, plural);
 	else
 		textbuf_fmt(out, "%" PRIu32 " connection%s ended", f->count, plural);
-	textbuf_fmt(out, " (%s) on %s, %s%" PRIu64 " %s ago", f->cause, item->node,
+	textbuf_fmt(out, " (%s) on %s, %s%" PRIu64 " %s ago",
+		failure_is_preflight(f) ? f->key : f->cause, item->node,
 		f->count == 1 ? "" : "last ", age_s < 120 ? age_s : age_s / 60,
 		age_s < 120 ? "s" : "min");
 }

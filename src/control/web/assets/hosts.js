@@ -27,7 +27,8 @@ export const failureSubject = failure => failure.host || `listener ${failure.lis
 export const remedy = ({fix, confirmed}) => confirmed ? fix : `possible remedy: ${fix}`;
 const recentSum = failures => failures.reduce((sum, failure) => sum + failure.recent, 0);
 
-export const outcome = ({status}, n) => status >= 400 ? `${plural(n, "request")} got ${status}`
+export const outcome = ({status, key}, n) => /^cors\./.test(key) ? `${plural(n, "CORS preflight")} refused`
+    : status >= 400 ? `${plural(n, "request")} got ${status}`
     : status >= 200 ? `${plural(n, "response")} broke off` : `${plural(n, "connection")} failed`;
 
 // Names the status only if all of the failures have the same.

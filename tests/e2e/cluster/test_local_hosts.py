@@ -100,6 +100,20 @@ def test_site_of_the_file_stays_on_its_balancer(labs):
     assert not lab.applications["lb-02", C].requests
 
 
+@pytest.mark.parametrize("options", [{}, dict(keys="", backends=BACKENDS.replace('members = "web"', LISTED),
+                                              names=[A, B])], ids=["local_hosts", "exact names"])
+def test_diagnose_finds_nothing_for_a_host_that_is_passed_through(labs, options):
+    lab = labs(route(C), **options)
+    for node in lab.nodes[:2]:
+        move(lab, node)
+        expect(lab, A, NODE)
+        report = wait_until(lambda: "1 of 1 servers usable" in (text := node.ask(f"diagnose {A}")) and text, 30,
+                            "the health check")
+        print(report)
+        assert "no problem found" in report and "listener web.sni passes this name through" in report
+        assert "passes this name through" not in node.ask(f"diagnose {C}")
+
+
 def test_stopped_container_gives_its_host_back(labs):
     lab = labs()
     run(lab.nodes[0], B)

@@ -259,7 +259,7 @@ static bool diagnose_forwarding(struct command *cmd, struct diagnosis *d,
 	else if (o.is_foreign)
 		textbuf_fmt(finding(d),
 			"no node with the route is available: clients of %s get 503\n", l->name);
-	else if (o.is_refused && route == ROUTE_NONE)
+	else if (o.is_refused && route == ROUTE_NONE && !diagnose_is_passed_through(cmd, d))
 		textbuf_fmt(remark(d), "another node has the route, but %s cannot forward to it\n",
 			l->name);
 	return o.is_foreign;
@@ -397,9 +397,15 @@ static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t i
 {
 	const struct config_listener *l = &cmd->deps->process->config->listeners[index];
 	const struct snapshot *v = servers_snapshot(cmd->deps->servers);
+	const struct config_listener *front = diagnose_bypassed_by(cmd, d, l);
 	int route, backend;
 
 	write_listener(cmd, l);
+	if (front) {
+		textbuf_fmt(cmd->out, "  not used: listener %s passes this name through\n",
+			front->name);
+		return false;
+	}
 	if (l->n_allow + l->n_deny > 0)
 		textbuf_fmt(cmd->out, "  clients restricted: %zu networks in allow, %zu in deny\n",
 			l->n_allow, l->n_deny);

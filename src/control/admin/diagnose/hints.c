@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-static bool is_loopback_only(const struct config_listener *l)
+bool diagnose_is_loopback_only(const struct config_listener *l)
 {
 	for (size_t i = 0; i < l->n_binds; i++)
 		if (!addr_is_loopback(&l->binds[i].addr))
@@ -37,7 +37,7 @@ static void check_arrivals(struct command *cmd, struct diagnosis *d, size_t inde
 		cmd->deps->workers, (unsigned)index, offsetof(struct counters_listener, accepted));
 	bool is_unused = accepted <= failures_traps_set(d->failures, l->name);
 
-	if (is_loopback_only(l))
+	if (diagnose_is_loopback_only(l))
 		textbuf_fmt(is_unused ? remark(d) : cmd->out,
 			"listener %s is bound only to loopback, so other machines cannot connect: "
 			"unless a local proxy is in front, set bind = [\"*:%u\"], which admits "

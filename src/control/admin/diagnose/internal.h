@@ -127,6 +127,16 @@ void diagnose_problems(struct command *cmd, struct diagnosis *d);
 /* Lists the skipped labels of the name's containers. If the name has no route, any container may be meant. */
 void diagnose_labels(struct command *cmd, struct diagnosis *d, bool is_served);
 
+/* Tests whether a passthrough listener sends the name to other servers than this node's listeners. */
+bool diagnose_is_passed_through(struct command *cmd, const struct diagnosis *d);
+
+/* Returns the passthrough listener in front of `l` that sends the name elsewhere, so that `l` gets none of
+ * its clients. Returns NULL if they can reach `l`. */
+const struct config_listener *diagnose_bypassed_by(
+	struct command *cmd, const struct diagnosis *d, const struct config_listener *l);
+
+bool diagnose_is_loopback_only(const struct config_listener *l);
+
 /* Reports listeners that clients may be unable to reach. */
 void diagnose_arrivals(struct command *cmd, struct diagnosis *d);
 

@@ -324,7 +324,7 @@ static void try_listener(
 	const struct backend *b;
 
 	if (l->mode == MODE_TCP || !is_listening(cmd->deps->process->generation, l) ||
-		!find_route(cmd, d, l, &t))
+		diagnose_bypassed_by(cmd, d, l) || !find_route(cmd, d, l, &t))
 		return;
 	b = diagnose_find_backend(cmd, t.route.backend);
 	t.may_reach_member = t.is_forwarded || (b && has_other_member(cmd->deps->cluster, b));

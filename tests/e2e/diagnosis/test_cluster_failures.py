@@ -6,7 +6,8 @@ import pytest
 
 from harness import release
 from harness.lab import wait_until
-from harness.labs.forward_lab import A, B, C, CLIENT, Handler, forward_labs, route, routes
+from harness.labs.discovery_lab import HASH
+from harness.labs.forward_lab import A, B, C, CLIENT, Handler, applications, forward_labs, route, routes
 
 
 @pytest.fixture
@@ -111,3 +112,62 @@ def test_a_client_that_the_backend_nodes_deny_is_no_fault_of_the_balancer(labs):
             lab.get(A)
     assert "connect_failed" not in report_with(lab.balancer, A, "source_refused")
     assert "_errors" not in lab.balancer.ask("show problems json")
+
+
+# --- a test request proves something only for its own listener and route ---
+
+REDIRECT = f""", {{ name = "plain"; mode = "http"; bind = ["*:80"];
+                   routes = ( {{ host = ["{A}"]; redirect = {{ scheme = "https"; }}; }} ); }}"""
+UNCHECKED = applications('health = "off";')
+
+
+def fail_on(lab, node, path="/"):
+    """Sends requests until one has failed on this node."""
+    def has_failed():
+        assert lab.get(A, path).status in (502, 503)
+        return any(f["node"] == node.name for f in json.loads(node.ask(f"show failures {A} json"))["failures"])
+    wait_until(has_failed, 30, f"a failure on {node.name}")
+
+
+def test_the_redirect_on_port_80_does_not_end_a_503(labs):
+    lab = labs("tiers", quic="", listeners=REDIRECT, cluster="forward = false;")
+    lab.start()
+    for node in lab.nodes:
+        lab.stop_application(node, A)
+    for node in lab.nodes:
+        wait_until(lambda: "a/local" in node.ask("show problems"), 30, "the health check")
+    lab.settle()
+    for node in lab.nodes:
+        fail_on(lab, node)
+    for member in lab.members:
+        report = report_with(member, A, "got 503", option="")
+        print(report)
+        assert "works now" not in report
+        assert "faults: 0" not in member.ask(f"diagnose --check {A}")
+
+    for node in lab.nodes:
+        lab.start_application(node, A)
+    lab.await_serving(A, *lab.nodes)
+    for member in lab.members:
+        report_with(member, A, "the test request works now", option="")
+        report_with(member, A, "faults: 0")
+
+
+def test_a_page_that_works_does_not_end_the_502_of_another_route(labs):
+    lab = labs("tiers", nodes=1, quic="", routes=routes(A, route(A, 'path = "/api";', to=B)), applications=UNCHECKED)
+    lab.start()
+    lab.stop_application(lab.nodes[0], B)
+    fail_on(lab, lab.nodes[0], "/api")
+    assert "works now" not in report_with(lab.balancer, A, "/api: 1 request got 502", option="")
+    lab.start_application(lab.nodes[0], B)
+    report_with(lab.balancer, f"{A}/api/users", "the test request works now", option="")
+
+
+def test_a_request_for_a_password_does_not_end_a_502(labs):
+    lab = labs("tiers", nodes=1, quic="", applications=UNCHECKED)
+    [node] = lab.start().nodes
+    lab.stop_application(node, A)
+    fail_on(lab, node)
+    node.reload(routes=routes(route(A, f'auth = {{ entries = ["ann:{HASH}"]; }};')))
+    report = report_with(lab.balancer, A, "got 502", option="")
+    assert "works now" not in report and "the test request now gets 401" in report

@@ -1,9 +1,11 @@
 /* The part of `diagnose` that reports what really happened to clients and to its own test requests. */
 #include "control/admin/diagnose/internal.h"
 
+#include "control/cluster/cluster.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/stats/recent.h"
 #include "control/monitoring/stats/sampler.h"
+#include "control/routing/announcements/announcements.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -123,11 +125,54 @@ static bool is_known(const struct report *r, const struct failure *f)
 	return false;
 }
 
-static bool has_remote_failure(const struct report *r, unsigned status)
+/* Tests whether the listener of another node's failure has the scheme of the test request. */
+static bool has_same_scheme(
+	const struct report *r, const struct trial *t, const struct failure_item *item)
 {
-	for (const struct failure_item *i = r->items; i < r->items + r->n_items; i++)
-		if (!i->is_local && i->row.recent > 0 && i->row.failure.status == status)
+	const struct cluster_member *m = cluster_find_name(r->cmd->deps->cluster, item->node);
+	const char *listener = item->row.failure.listener;
+	struct announcements_endpoint theirs;
+
+	/* Only its name is known of a listener on loopback, or of one that has been removed. */
+	if (!m || announcements_find_listener(r->cmd->deps->announcements, m, listener, &theirs) !=
+			  ANNOUNCEMENTS_FOUND)
+		return t->is_passthrough || text_eq(t->route.listener, listener);
+	/* A passthrough listener is announced without TLS, and its failures have no status. */
+	return theirs.has_tls == t->is_tls || (t->is_passthrough && item->row.failure.status == 0);
+}
+
+/* Tests whether the test request has taken the same listener and route as the failed requests, or their
+ * counterparts on this node. Otherwise its result says nothing about them. */
+static bool has_same_route(
+	const struct report *r, const struct trial *t, const struct failure_item *item)
+{
+	const struct failure *f = &item->row.failure;
+	size_t n = strlen(f->path);
+
+	if (item->is_local)
+		return !t->owner[0] && text_eq(t->route.listener, f->listener) &&
+		       (t->is_passthrough || text_eq(t->route.path, f->path));
+	if (t->is_passthrough || t->is_forwarded) /* the other node chooses the route */
+		return n <= t->path.n && memcmp(f->path, t->path.p, n) == 0 &&
+		       has_same_scheme(r, t, item);
+	/* A backend that leads to members may use another scheme than the client. */
+	return !t->has_no_servers && text_eq(t->route.path, f->path) &&
+	       (t->may_reach_member || has_same_scheme(r, t, item));
+}
+
+/* Tests whether a node that may have got the test request lists a failure with its status. */
+static bool has_remote_failure(const struct report *r, const struct trial *t)
+{
+	for (const struct failure_item *i = r->items; i < r->items + r->n_items; i++) {
+		const struct failure *f = &i->row.failure;
+
+		if (i->is_local || i->row.recent == 0 || !f->host[0] ||
+			f->status != test_request_result(t->request)->status)
+			continue;
+		if (t->owner[0] ? text_eq(t->owner, i->node) && has_same_scheme(r, t, i)
+				: t->may_reach_member && has_same_route(r, t, i))
 			return true;
+	}
 	return false;
 }
 
@@ -154,7 +199,7 @@ static void judge_owner(struct report *r, const struct trial *t)
 	if (local && local->status == a->status && local->stage == a->stage)
 		return;
 	/* The owner lists a 404 of its own as a failure, but not one of the application. */
-	if (lacks_route && local && (a->got_alert || has_remote_failure(r, a->status)))
+	if (lacks_route && local && (a->got_alert || has_remote_failure(r, t)))
 		textbuf_fmt(begin(r->d, t, true),
 			"\n    cause: %s holds the VIP, and does not serve the name as this node "
 			"does\n    fix: add the site on %s too, then `reload` there\n",
@@ -172,7 +217,7 @@ static void judge_response(struct report *r, const struct trial *t, unsigned sta
 		textbuf_str(begin(d, t, false), ", which is the route's fixed response\n");
 	else if (status >= 500)
 		textbuf_str(begin(d, t, true),
-			has_remote_failure(r, status) ? "\n" : "; check the application's log\n");
+			has_remote_failure(r, t) ? "\n" : "; check the application's log\n");
 	else if ((status == 403 || status == 404) && t->may_reach_member)
 		textbuf_fmt(begin(d, t, false),
 			" through another node, where %s this node's address; if clients get that "
@@ -287,42 +332,46 @@ bool diagnose_is_suspect(struct command *cmd, const struct failure_item *item)
 					       !serves_clients(cmd, f->backend));
 }
 
-static bool has_same_route(const struct trial *t, const struct failure_item *item)
-{
-	const struct failure *f = &item->row.failure;
-
-	if (item->is_local && (t->owner[0] || strcmp(t->route.listener, f->listener) != 0))
-		return false;
-	return strcmp(t->route.path, f->path) == 0 || t->is_passthrough;
-}
-
 static bool is_confirmed(const struct report *r, const struct failure_item *item)
 {
 	for (const struct trial *t = r->d->trials; t < r->d->trials + r->d->n_trials; t++)
-		if (has_same_route(t, item) && test_request_result(t->request)->status >= 500)
+		if (has_same_route(r, t, item) && test_request_result(t->request)->status >= 500)
 			return diagnose_is_suspect(r->cmd, item);
 	return false;
 }
 
-static bool works_now(const struct diagnosis *d, const struct failure_item *item)
+/* Returns the last test request on the failure's route if all of those have passed, or else NULL. */
+static const struct trial *passed_trial(const struct report *r, const struct failure_item *item)
 {
-	bool has_passed = false;
+	const struct trial *passed = NULL;
 
-	for (const struct trial *t = d->trials; t < d->trials + d->n_trials; t++) {
-		if (!has_same_route(t, item))
+	for (const struct trial *t = r->d->trials; t < r->d->trials + r->d->n_trials; t++) {
+		if (!has_same_route(r, t, item))
 			continue;
 		if (!trial_has_passed(t))
-			return false;
-		has_passed = true;
+			return NULL;
+		passed = t;
 	}
-	return has_passed;
+	return passed;
+}
+
+/* A redirect or a refusal may come from a login in front of the server, so it does not prove a repair. */
+static void write_retest(const struct trial *t, struct textbuf *out)
+{
+	unsigned status = test_request_result(t->request)->status;
+
+	if (status < 300)
+		textbuf_str(out, "; the test request works now");
+	else
+		textbuf_fmt(out, "; the test request now gets %u", status);
 }
 
 static void judge_failure(struct report *r, const struct failure_item *item)
 {
 	const struct failure *f = &item->row.failure;
-	bool works = works_now(r->d, item), is_recent = item->row.recent > 0;
-	bool is_over = works && diagnose_may_be_over(&item->row);
+	const struct trial *passed = passed_trial(r, item);
+	bool is_recent = item->row.recent > 0;
+	bool is_over = passed && diagnose_may_be_over(&item->row);
 	struct textbuf *out = r->cmd->out;
 
 	if (!is_recent)
@@ -336,7 +385,7 @@ static void judge_failure(struct report *r, const struct failure_item *item)
 		textbuf_str(out, ", before a reload");
 	if (is_recent && is_over &&
 		(failure_blame(f) != BLAME_CLIENT || is_steady(failure_reason(f))))
-		textbuf_str(out, "; the test request works now");
+		write_retest(passed, out);
 	if (!is_recent || (is_over && is_steady(failure_reason(f)) && item->is_local))
 		return textbuf_char(out, '\n');
 	explain(r, f, item->is_local, out);

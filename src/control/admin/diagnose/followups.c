@@ -173,6 +173,20 @@ static bool is_worth_reporting(const struct diagnosis *d, const struct followup 
 	       (r->is_cured || !r->is_direct || r->symptom > SYMPTOM_NOT_FOUND);
 }
 
+/* The redirect from HTTP to HTTPS is not followed, so the HTTPS request stands for both. */
+bool diagnose_has_sound_page(const struct diagnosis *d, const struct sample *s)
+{
+	for (const struct followup *f = d->followups; f < d->followups + d->n_followups; f++) {
+		const struct site_result *r = site_test_result(f->test);
+
+		if (f->trial && r->symptom == SYMPTOM_NONE && r->status / 100 == 2 &&
+			(text_eq(f->trial->route.listener, s->listener) ||
+				(f->trial->is_tls && !s->is_https)))
+			return true;
+	}
+	return false;
+}
+
 static bool is_written(const struct textbuf *out, const struct textbuf *text)
 {
 	return out->len > 0 && memmem(out->buf, out->len, text->buf, text->len);
@@ -187,8 +201,6 @@ void diagnose_followups(struct command *cmd, struct diagnosis *d)
 		if (r->symptom != SYMPTOM_NONE &&
 			(is_reported || (f->trial && diagnose_has_mismatch(d, f->trial))))
 			d->explained |= 1u << r->symptom;
-		if (f->trial && r->symptom == SYMPTOM_NONE && r->status / 100 == 2)
-			d->has_sound_page = true;
 		if (is_reported && is_written(&d->findings, &r->fix))
 			continue;
 		if (is_reported || (f->trial && r->symptom == SYMPTOM_NONE))

@@ -27,6 +27,7 @@ struct trial {
 	bool is_forwarded;     /* to another member, which loopback clients are not */
 	bool may_reach_member; /* so the response may be that of another node */
 	bool is_fixed;	       /* the route has a fixed response */
+	bool has_no_servers;   /* the route itself responds, for example with a redirect */
 	bool is_rerouted;      /* middleware may change the path, or the source of the response */
 };
 
@@ -66,11 +67,10 @@ struct diagnosis {
 	bool sends_requests;
 	unsigned n_untried, n_trials, n_tests, n_followups, n_running;
 
-	json_t *subjects;    /* the subjects and kinds of problem that concern the name, as keys */
-	bool is_named;	     /* a problem names the host */
-	unsigned explained;  /* the symptoms that have a finding, as bits */
-	bool has_no_root;    /* visitors are served, but never at "/" */
-	bool has_sound_page; /* a test request has ended at a page without a symptom */
+	json_t *subjects;   /* the subjects and kinds of problem that concern the name, as keys */
+	bool is_named;	    /* a problem names the host */
+	unsigned explained; /* the symptoms that have a finding, as bits */
+	bool has_no_root;   /* visitors are served, but never at "/" */
 	bool has_http_route, shares_cookie;
 	bool uses_type[CONFIG_TYPES_MAX]; /* the middleware keys of the routes that were shown */
 	struct textbuf findings, others;
@@ -167,6 +167,9 @@ bool diagnose_has_mismatch(const struct diagnosis *d, const struct trial *t);
 /* followups.c: start the follow-up tests, and report them. */
 void diagnose_followups_start(struct command *cmd, struct diagnosis *d);
 void diagnose_followups(struct command *cmd, struct diagnosis *d);
+
+/* Tests whether a test request to the listener of this sample has ended at a page without a symptom. */
+bool diagnose_has_sound_page(const struct diagnosis *d, const struct sample *s);
 
 /* List the visitors' recent exchanges, and report what no follow-up has explained. */
 void diagnose_write_exchanges(struct command *cmd, const struct diagnosis *d);

@@ -227,6 +227,7 @@ static bool find_route(
 		COPY(t->route.path, l->routes[route].private_path ? "" : l->routes[route].path);
 		t->is_rerouted = test_request_is_rerouted(l, &l->routes[route]);
 		t->is_fixed = l->routes[route].action == ACTION_RESPOND;
+		t->has_no_servers = l->routes[route].action != ACTION_BACKEND;
 		backend = l->routes[route].action == ACTION_BACKEND ? l->routes[route].backend : -1;
 	}
 	if (backend >= 0)

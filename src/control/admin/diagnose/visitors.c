@@ -261,7 +261,7 @@ static void judge_loops(struct command *cmd, struct diagnosis *d, const struct s
 		s->location, (mono_now().us / 1000 - site->loops.last_ms) / 1000);
 	if (s->claims_https)
 		exchanges_explain_offload(s, true, out);
-	else if (is_tested && d->has_sound_page)
+	else if (is_tested && diagnose_has_sound_page(d, s))
 		textbuf_str(out, "the test request works, so unless this has been repaired, the "
 				 "loop depends on the visitor's login or cookies\n    possible "
 				 "remedy: check "

@@ -71,9 +71,7 @@ bool config_entrypoint_is_called(const struct config_entrypoint *e, const char *
 /* Returns the second name of a listener of `sites`, unless another listener has that name, or NULL. */
 static const char *alias_of(const struct config *c, const char *listener)
 {
-	const char *alias = text_eq(listener, SITES_LISTENER)	      ? "websecure"
-			    : text_eq(listener, SITES_PLAIN_LISTENER) ? "web"
-								      : NULL;
+	const char *alias = sites_listener_alias(listener);
 
 	for (size_t i = 0; alias && i < c->n_listeners; i++)
 		if (c->listeners[i].name && belongs_to(c->listeners[i].name, alias))

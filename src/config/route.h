@@ -86,7 +86,9 @@ struct config_route {
 	bool forward;	  /* its requests may go to and come from other nodes */
 	bool any_case;	  /* the path also matches in other letter cases */
 	bool is_public;	  /* being open is intended */
-	bool has_tls;	  /* its listener terminates TLS */
+	bool has_star;	  /* its path was written with a final slash and star, which are left out */
+	bool inherits_from_star; /* an entry of `paths` with an access rule from such a route */
+	bool has_tls;		 /* its listener terminates TLS */
 	unsigned nesting; /* for an entry of `paths`, its distance from its site's route; else 0 */
 	const char **nodes; /* the only nodes that use its servers; none: every node */
 	size_t n_nodes;

@@ -28,7 +28,8 @@ struct match_input {
 	/* The route chosen for an ambiguous request. While it is set, ambiguous tests return
 	 * MATCH_MAYBE. */
 	const struct config_route *chosen;
-	bool skips_away; /* route as if absent containers had no routes */
+	bool skips_away;  /* route as if absent containers had no routes */
+	bool skips_stars; /* route as if the routes with `has_star` did not exist */
 	/* Set by route_find() to a container's route whose guard the resulting route would skip. The request
 	 * then gets 503, unless it is forwarded. */
 	const struct config_route *closed_by;

@@ -136,23 +136,29 @@ static int next_of(const struct hostmatch *m, const char *pattern)
 	return hostmatch_find(m, span_str(probe));
 }
 
+int config_route_compare(const struct config_route *x, const struct config_route *y)
+{
+	int order = precedence_compare(
+		(struct precedence){x->path, config_route_reach(x), x->match != NULL},
+		(struct precedence){y->path, config_route_reach(y), y->match != NULL});
+
+	if (order == 0 && config_route_site(x) == config_route_site(y))
+		order = !x->nesting - !y->nesting; /* an entry narrows its site's condition */
+	return order ? order : (x > y) - (x < y);
+}
+
 static int compare(const void *a, const void *b, void *arg)
 {
 	const struct config_listener *l = arg;
 	const struct config_route *x = &l->routes[*(const uint16_t *)a];
 	const struct config_route *y = &l->routes[*(const uint16_t *)b];
-	int order = precedence_compare(
-		(struct precedence){x->path, config_route_reach(x), x->match != NULL},
-		(struct precedence){y->path, config_route_reach(y), y->match != NULL});
 	const struct config_route *discovered = l->routes + l->n_routes - l->n_discovered;
 
 	if ((x >= discovered) != (y >= discovered))
 		return x >= discovered ? 1 : -1;
 	if (x->priority != y->priority)
 		return x->priority > y->priority ? -1 : 1;
-	if (order == 0 && config_route_site(x) == config_route_site(y))
-		order = !x->nesting - !y->nesting; /* an entry narrows its site's condition */
-	return order ? order : (x > y) - (x < y);
+	return config_route_compare(x, y);
 }
 
 /* Returns the highest priority on host `at` and the less specific ones. */

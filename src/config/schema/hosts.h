@@ -14,6 +14,9 @@ static inline enum precedence_reach config_route_reach(const struct config_route
 					      : REACH_SEGMENTS;
 }
 
+/* Orders two routes of one list that have the same host and priority. A negative result means that x wins. */
+int config_route_compare(const struct config_route *x, const struct config_route *y);
+
 /* Builds the table and reports duplicate routes. l->routes was read from `routes`; any routes
  * beyond that list come from discovery. */
 void config_build_hosts(

@@ -5,6 +5,7 @@
 #include "config/middleware/group.h"
 #include "config/reader/misspelt.h"
 #include "config/routing/keys.h"
+#include "config/routing/stars.h"
 #include "config/schema/acme.h"
 #include "config/schema/address.h"
 #include "config/schema/backend.h"
@@ -442,6 +443,8 @@ static void complete_routes(
 		routes[i].has_tls = l->tls != NULL;
 		complete_timeouts(&routes[i].timeouts, &l->timeouts);
 	}
+	if (r->errors->n_errors == 0)
+		config_resolve_stars(r, list, l, routes);
 	if (r->errors->n_errors == 0)
 		config_inherit_from_sites(r, list, l, routes);
 	l->routes = routes;

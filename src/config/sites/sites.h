@@ -7,6 +7,14 @@
 #define SITES_LISTENER "https"
 #define SITES_PLAIN_LISTENER "http"
 
+/* Returns Traefik's usual name for a listener of `sites`, or NULL for any other name. */
+static inline const char *sites_listener_alias(const char *name)
+{
+	return text_eq(name, SITES_LISTENER)	     ? "websecure"
+	       : text_eq(name, SITES_PLAIN_LISTENER) ? "web"
+						     : NULL;
+}
+
 /* `sites` must be a list. */
 void config_expand_sites(struct config_reader *r, config_setting_t *sites);
 

@@ -73,7 +73,7 @@ static bool leads_into_paths(const struct pair *p, enum detour detour)
 {
 	const struct config_route *site = config_route_site(p->guard.route);
 
-	return doors_has_paths(p->guard) &&
+	return doors_has_paths(p->guard) && !doors_depends_on_star(p->guard.route) &&
 	       (detour != DETOUR_NONE || is_same_site(p) || !is_other_site(p, site) ||
 		       doors_share_servers(p->search, site, p->open.route) ||
 		       doors_share_servers(p->search, p->guard.route, p->open.route));

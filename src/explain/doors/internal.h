@@ -46,6 +46,10 @@ struct open_door *doors_add(
  * keep loading, so a new kind of door cannot be an error. */
 void doors_add_visit(struct search *s, struct way open, bool is_error, const char *predicate);
 
+/* Tests whether a final star in a path affects the route. Up to 0.6.0 that star was literal, and hid the
+ * route's doors, so they cannot be errors. */
+bool doors_depends_on_star(const struct config_route *r);
+
 /* Tests whether the route is a site with `paths`, or one of its entries. */
 bool doors_has_paths(struct way w);
 

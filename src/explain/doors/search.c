@@ -57,13 +57,18 @@ void doors_add_visit(struct search *s, struct way open, bool is_error, const cha
 	const char *text = arena_printf(s->scratch, "%s %s",
 		visit_describe(s->visit, open.listener, s->scratch), predicate);
 
-	if (!is_error || !s->may_refuse) {
+	if (!is_error || !s->may_refuse || doors_depends_on_star(open.route)) {
 		doors_add(s, at, s->visit->host, text);
 		return;
 	}
 	s->n_doors++;
 	config_report_fail(s->report,
 		arena_printf(s->scratch, "%s:%u: open door: %s", at.file, at.line, text));
+}
+
+bool doors_depends_on_star(const struct config_route *r)
+{
+	return r->has_star || r->inherits_from_star;
 }
 
 bool doors_has_paths(struct way w)

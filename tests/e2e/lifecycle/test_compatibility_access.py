@@ -1,6 +1,7 @@
 """An upgrade admits no further request without credentials.
 
 Two versions run one after the other, with the same generated sites, Docker labels and state directory.
+The one exception is a path that ends with /*, which got no requests up to 0.6.0: it may serve those without a route.
 """
 
 import json
@@ -14,7 +15,7 @@ import pytest
 from harness import release
 from harness.actors import AEGISLB
 from harness.cases.sites_generator import PATHS, REQUESTS, A, B, generate, sites_of
-from harness.doors_lab import DoorsLab, paths
+from harness.doors_lab import INSIDER, STRANGER, DoorsLab, paths
 from harness.lab import wait_until
 from harness.labs.discovery_lab import HASH, NO_DNS, router
 from harness.labs.mtls_lab import Daemon
@@ -51,17 +52,20 @@ def generate_containers(rng, docker, port):
             rng.choice([docker.crash, docker.sicken])(name)
 
 
-def generate_file(rng, lab, docker, program):
-    """Returns a configuration that `program` accepts."""
+def generate_file(rng, lab, docker, program, stars):
+    """Returns a configuration that `program` accepts, and its routes. `docker` may be None."""
     for _ in range(200):
-        text = lab.text(*(site.removesuffix(paths()) for site in sites_of(generate(rng))), top=f"""{NO_DNS}
-            backends = ({{ name = "app"; APP }}); middleware = ({{ name = "staff"; PASSWORD }});
-            discovery = {{ docker = {{ socket = "tcp://127.0.0.1:{docker.port}"; network = "net";
-                                       entrypoint = {rng.choice(FILE_ENTRY_POINTS)}; }}; }};""")
+        routes = generate(rng, stars)
+        if stars and not any(route.path.endswith("*") for route in routes):
+            continue
+        discovery = f"""discovery = {{ docker = {{ socket = "tcp://127.0.0.1:{docker.port}"; network = "net";
+                                      entrypoint = {rng.choice(FILE_ENTRY_POINTS)}; }}; }};""" if docker else ""
+        text = lab.text(*(site.removesuffix(paths()) for site in sites_of(routes)), top=f"""{NO_DNS} {discovery}
+            backends = ({{ name = "app"; APP }}); middleware = ({{ name = "staff"; PASSWORD }});""")
         lab.daemon.write(text)
         checked = subprocess.run([program, "-c", "-f", lab.daemon.conf], capture_output=True, text=True)
         if checked.returncode == 0:
-            return text
+            return text, routes
     pytest.fail(checked.stderr)
 
 
@@ -71,11 +75,18 @@ def observe(lab, program, text, requests):
         return discovery["state"] == "connected" and not discovery["pending"]
 
     with mock.patch("harness.labs.mtls_lab.AEGISLB", str(program)), lab.daemon.running(text):
-        wait_until(has_containers, 30, "the containers")
+        if "discovery" in text:
+            wait_until(has_containers, 30, "the containers")
         return [lab.visit(**request) for request in requests]
 
 
-def newly_admitted(folder, seed, old, new):
+def fills_a_gap(routes, before, after):
+    line = after.seen.get("x-line")
+    route = line and routes[int(line) - 3]
+    return before.status == 404 and route and (route.path or route.site and route.site.path or "").endswith("*")
+
+
+def newly_admitted(folder, seed, old, new, stars=False):
     """Describes each case in which a request reaches a server only with the program `new`."""
     rng, reached, found = random.Random(seed), set(), []
     with DoorsLab(folder, start=False) as lab:
@@ -84,23 +95,37 @@ def newly_admitted(folder, seed, old, new):
         for case in range(CASES):
             lab.daemon = Daemon(folder, str(case))
             generate_containers(rng, docker, lab.api.port)
-            text = generate_file(rng, lab, docker, old)
+            text, routes = generate_file(rng, lab, None if stars and case % 2 else docker, old, stars)
             requests = [request | {"host": rng.choice([A, B, OTHER]), "tls": rng.random() < 0.7}
                         for request in rng.sample(REQUESTS, 60)]
+            if stars:
+                requests = [request | {"client": rng.choice([STRANGER, INSIDER])} for request in requests]
             before, after = (observe(lab, program, text, requests) for program in (old, new))
             reached |= {response.seen.get("application") for response in after}
             if admitted := [f"{a.status}, then {b.seen['application']}: {request}"
-                            for request, a, b in zip(requests, before, after) if b.seen and not a.seen]:
+                            for request, a, b in zip(requests, before, after)
+                            if b.seen and not a.seen and not fills_a_gap(routes, a, b)]:
                 labels = [f"{c['Status']}: {c['Labels']}" for c in docker.containers.values()]
                 found.append("\n".join([*admitted[:3], *labels, text]))
     assert None in reached and len(reached) > 1
     return found
 
 
+@pytest.mark.parametrize("stars", [False, True], ids=["plain", "starred"])
 @pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 2))))
-def test_an_upgrade_admits_no_further_request(network, tmp_path, seed):
-    found = newly_admitted(tmp_path, seed, release.built_tree(release.LATEST) / "aegislb", AEGISLB)
+def test_an_upgrade_admits_no_further_request(network, tmp_path, seed, stars):
+    found = newly_admitted(tmp_path, seed, release.built_tree(release.LATEST) / "aegislb", AEGISLB, stars)
     assert not found, "\n\n".join(found)
+
+
+@pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 1))))
+def test_a_file_with_starred_paths_still_loads(tmp_path, seed):
+    rng = random.Random(seed)
+    with DoorsLab(tmp_path, start=False) as lab:
+        for _ in range(20):
+            text, _ = generate_file(rng, lab, None, release.built_tree(release.LATEST) / "aegislb", stars=True)
+            checked = lab.run("-c")
+            assert checked.returncode == 0, checked.stderr + text
 
 
 def test_the_comparison_finds_the_labels_that_0_5_0_published(network, tmp_path):

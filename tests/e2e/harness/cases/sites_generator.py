@@ -59,18 +59,22 @@ class Route:
             self.has_host(request["host"]) or any(map(taken.has_host, self.hosts)))
 
 
-def generate(rng):
+def generate(rng, stars=False):
+    """With `stars`, some paths end with /*, and may repeat a path without it. covers() ignores that."""
     routes, used = [], set()
 
     def add(hosts, is_whole, site=None):
         condition = "" if is_whole or rng.random() < 0.6 else rng.choice(list(CONDITIONS))
         path = "" if is_whole or (condition and rng.random() < 0.6) else rng.choice(PATHS)
-        keys = {(host, path, condition) for host in hosts or [""]}
+        has_star = stars and rng.random() < (0.6 if path else 0.15)
+        keys = {(host, path + "/*" * has_star, condition) for host in hosts or [""]}
         if keys & used:
             return None
         used.update(keys)
         reach = rng.choice(['path = "{}";'] * 4 + ['path = "{}"; exact = true;', 'path_prefix = "{}";'])
         guard = rng.choice(GUARDS[:-1] if is_whole else GUARDS) if rng.random() < 0.5 else ""
+        if has_star:
+            path, reach = path + "/*", reach.replace("path_prefix", "path")
         routes.append(Route(len(routes) + 3, hosts, path, reach, condition, guard, not guard and rng.random() < 0.2,
                             rng.choice([0] * 6 + [1, -1]), site))
         return routes[-1]

@@ -1,0 +1,33 @@
+/* Compares HTTP routes of one listener before it has a routing table: which of them gets a request, and
+ * whether one admits a client that the other refuses. The results err on the side of a conflict. */
+#ifndef CONFIG_ROUTING_RIVALS_H
+#define CONFIG_ROUTING_RIVALS_H
+
+#include "config/config.h"
+
+/* What a route can have that another lacks. */
+enum rival_rule {
+	RIVAL_NONE,
+	RIVAL_LOGIN,
+	RIVAL_ALLOW,
+	RIVAL_DENY,
+	RIVAL_CHALLENGE,
+	RIVAL_REFUSAL,
+	RIVAL_HTTPS, /* a redirect to HTTPS, where any of the others may apply */
+};
+
+/* Returns a rule of `other` that stops a client whom `route` admits. `route` may be NULL for a route
+ * without rules. A listener's own rules apply to both, and do not count. */
+enum rival_rule rival_rule_lacking(
+	const struct config_route *route, const struct config_route *other);
+
+/* Tests whether two routes have a host pattern, their path and their `match` in common. A final slash
+ * makes no difference, and within a site neither does letter case. */
+bool rival_is_duplicate(const struct config_route *a, const struct config_route *b);
+
+/* Tests whether `route` can get a request that would otherwise go to `other`. Both are among l->routes.
+ * If `other_path` is not NULL, `other` counts as having that path, and as losing to `route`. */
+bool rival_takes_requests(const struct config_listener *l, const struct config_route *route,
+	const struct config_route *other, const char *other_path);
+
+#endif

@@ -1,0 +1,219 @@
+#include "config/routing/stars.h"
+
+#include "config/routing/rivals.h"
+#include "config/routing/star_warnings.h"
+#include "config/sites/inherit.h"
+#include "config/sites/sites.h"
+
+#include <string.h>
+
+struct star {
+	const char *path; /* without the star; NULL: the route's path does not end with one */
+	struct literal_star literal;
+};
+
+/* The routes after inheritance, for one choice of meanings. */
+struct trial {
+	struct config_listener listener;
+	bool *has_errors; /* by the index of a site */
+};
+
+struct resolution {
+	struct config_reader *reader;
+	const config_setting_t *list;
+	const struct config_listener *listener;
+	struct config_route *routes; /* as they were read */
+	struct star *stars;	     /* by route */
+	struct trial literal, now;   /* with every star literal, and with the present choice */
+	bool has_containers;
+};
+
+static bool is_wildcard(const struct star *s)
+{
+	return s->path && s->literal.reason == STAR_IS_WILDCARD;
+}
+
+/* Looks at the text too, because %2A is a literal star. */
+static const char *path_without_star(
+	struct config_reader *r, const config_setting_t *s, const struct config_route *route)
+{
+	const config_setting_t *path = config_member(s, "path");
+	const char *text = path ? config_setting_get_string(path) : NULL;
+
+	if (!text || !text_ends(text, "/*") || strchr(text, '*')[1] ||
+		!text_ends(route->path, "/*"))
+		return NULL;
+	return arena_printf(r->arena, "%.*s", (int)strlen(route->path) - 2, route->path);
+}
+
+/* `discovery` is read after the listeners. */
+static bool is_entrypoint(const config_setting_t *list, const char *name)
+{
+	const config_setting_t *all = config_lookup(list->config, "discovery.docker.entrypoint");
+	const char *alias = sites_listener_alias(name);
+	int n = !all ? 0 : config_setting_is_scalar(all) ? 1 : config_setting_length(all);
+
+	for (int i = 0; i < n; i++) {
+		const char *text = config_setting_get_string(config_element(all, (size_t)i));
+
+		if (text && (text_eq(text, name) || text_eq(text, alias)))
+			return true;
+	}
+	return false;
+}
+
+static struct trial try_out(const struct resolution *x, bool with_wildcards)
+{
+	struct arena *scratch = x->reader->scratch;
+	size_t n = x->listener->n_routes;
+	struct config_route *routes = arena_array(scratch, n, sizeof(*routes));
+	struct trial t = {*x->listener, arena_array(scratch, n, sizeof(bool))};
+
+	for (size_t i = 0; i < n; i++) {
+		routes[i] = x->routes[i];
+		if (with_wildcards && is_wildcard(&x->stars[i]))
+			routes[i].path = x->stars[i].path;
+	}
+	config_try_inheritance(x->reader, x->list, x->listener, routes, t.has_errors);
+	t.listener.routes = routes;
+	return t;
+}
+
+/* --- reasons for a star to stay literal --- */
+
+static struct literal_star find_duplicate(const struct resolution *x, size_t i)
+{
+	const struct config_route *all = x->now.listener.routes;
+
+	for (size_t k = 0; k < x->listener->n_routes; k++)
+		if (k != i && rival_is_duplicate(&all[i], &all[k]))
+			return (struct literal_star){STAR_DUPLICATES, &all[k], RIVAL_NONE};
+	return (struct literal_star){0};
+}
+
+/* A route whose own star stays literal still says which requests were meant to be protected. */
+static struct literal_star find_lost_rule(const struct resolution *x, size_t i)
+{
+	const struct config_listener *l = &x->now.listener;
+
+	for (size_t k = 0; k < l->n_routes; k++) {
+		const char *meant = is_wildcard(&x->stars[k]) ? NULL : x->stars[k].path;
+		enum rival_rule rule = rival_rule_lacking(&l->routes[i], &l->routes[k]);
+
+		if (rule != RIVAL_NONE &&
+			rival_takes_requests(l, &l->routes[i], &l->routes[k], meant))
+			return (struct literal_star){STAR_SKIPS_RULE, &l->routes[k], rule};
+	}
+	return (struct literal_star){0};
+}
+
+/* An entry inherits from the nearest entry above it, which the starred one can now be. */
+static struct literal_star find_replaced_rule(const struct resolution *x, size_t i)
+{
+	const struct config_route *now = x->now.listener.routes, *old = x->literal.listener.routes;
+
+	for (size_t k = i - now[i].nesting + 1; k < x->listener->n_routes && now[k].nesting; k++) {
+		enum rival_rule rule = x->stars[k].path || !text_starts(now[k].path, now[i].path)
+					       ? RIVAL_NONE
+					       : rival_rule_lacking(&now[k], &old[k]);
+
+		if (rule != RIVAL_NONE)
+			return (struct literal_star){STAR_SKIPS_RULE, &now[k], rule};
+	}
+	return (struct literal_star){0};
+}
+
+/* Labels come and go, so they cannot decide what a file means. A route without an access rule of its own
+ * must assume that they have one. For other routes, runtime/route.c compares the rules. */
+static bool may_skip_labels(const struct resolution *x, const struct config_route *route)
+{
+	enum rival_rule own = rival_rule_lacking(NULL, route);
+
+	return x->has_containers && (own == RIVAL_NONE || own == RIVAL_HTTPS);
+}
+
+static struct literal_star find_conflict(const struct resolution *x, size_t i)
+{
+	struct literal_star found = find_duplicate(x, i);
+
+	if (!found.reason)
+		found = find_lost_rule(x, i);
+	if (!found.reason)
+		found = find_replaced_rule(x, i);
+	if (!found.reason && may_skip_labels(x, &x->now.listener.routes[i]))
+		found.reason = STAR_MAY_SKIP_LABELS;
+	return found;
+}
+
+static struct literal_star find_new_error(const struct resolution *x, size_t i)
+{
+	size_t site = i - x->now.listener.routes[i].nesting;
+	bool is_new = x->now.has_errors[site] && !x->literal.has_errors[site];
+
+	return (struct literal_star){.reason = is_new ? STAR_BREAKS_SITE : STAR_IS_WILDCARD};
+}
+
+/* Makes the stars literal for which `find` has a reason. All are judged by the same trial, so their order
+ * in the file does not matter. Returns whether there were any. */
+static bool rule_out(
+	struct resolution *x, struct literal_star (*find)(const struct resolution *x, size_t i))
+{
+	size_t n = x->listener->n_routes;
+	struct star *next = arena_array(x->reader->scratch, n, sizeof(*next));
+	bool has_found = false;
+
+	for (size_t i = 0; i < n; i++) {
+		next[i] = x->stars[i];
+		if (!is_wildcard(&next[i]))
+			continue;
+		next[i].literal = find(x, i);
+		has_found |= !is_wildcard(&next[i]);
+	}
+	x->stars = next;
+	return has_found;
+}
+
+/* --- the result --- */
+
+static void apply(const struct resolution *x, size_t i)
+{
+	const struct config_route *now = &x->now.listener.routes[i];
+	const struct star *star = &x->stars[i];
+
+	if (is_wildcard(star)) {
+		x->routes[i].path = star->path;
+		x->routes[i].has_star = true;
+	} else if (star->path) {
+		config_warn_literal_star(x->reader, config_element(x->list, i), star->literal);
+	}
+	x->routes[i].inherits_from_star =
+		rival_rule_lacking(&x->literal.listener.routes[i], now) != RIVAL_NONE;
+}
+
+void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
+	const struct config_listener *l, struct config_route *routes)
+{
+	struct resolution x = {.reader = r,
+		.list = list,
+		.listener = l,
+		.routes = routes,
+		.stars = arena_array(r->scratch, l->n_routes, sizeof(struct star))};
+	bool has_stars = false;
+
+	for (size_t i = 0; i < l->n_routes; i++) {
+		x.stars[i].path = path_without_star(r, config_element(list, i), &routes[i]);
+		x.stars[i].literal.reason = routes[i].exact ? STAR_IS_EXACT : STAR_IS_WILDCARD;
+		has_stars |= x.stars[i].path != NULL;
+		config_warn_other_stars(r, config_element(list, i), x.stars[i].path != NULL);
+	}
+	if (!has_stars)
+		return;
+	x.has_containers = is_entrypoint(list, l->name);
+	x.literal = try_out(&x, false);
+	/* A star that turns literal changes what other entries inherit, and which routes they compete with. */
+	do
+		x.now = try_out(&x, true);
+	while (rule_out(&x, find_conflict) || rule_out(&x, find_new_error));
+	for (size_t i = 0; i < l->n_routes; i++)
+		apply(&x, i);
+}

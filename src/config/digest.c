@@ -1,6 +1,7 @@
 #include "config/digest.h"
 
 #include "config/reader/keys.h"
+#include "config/sites/fallback.h"
 #include "config/value.h"
 
 #include <inttypes.h>
@@ -97,7 +98,8 @@ static void visit(struct walk *w, const config_setting_t *s, size_t path, unsign
 	int n = name ? snprintf(w->path + path, PATH_BYTES - path, ".%s", name)
 		     : snprintf(w->path + path, PATH_BYTES - path, "[%u]", index);
 
-	if (n < 0 || (size_t)n >= PATH_BYTES - path || is_left_out(w, s))
+	if (n < 0 || (size_t)n >= PATH_BYTES - path || is_left_out(w, s) ||
+		config_is_added_fallback(s))
 		return;
 	if (!is_aggregate(s)) {
 		w->sum += config_hash(w->path, value_of(s, value));

@@ -3,6 +3,7 @@
 #include "base/wire.h"
 #include "config/digest.h"
 #include "config/reader/keys.h"
+#include "config/sites/fallback.h"
 
 #include <inttypes.h>
 #include <sodium.h>
@@ -107,7 +108,8 @@ static void add_listener(struct list *l, const config_setting_t *listener)
 	const char *name = text_of(l, config_member(listener, "name"));
 
 	add(l, "listener ", name, config_digest_entry(listener));
-	for (unsigned i = 0; (route = element(routes, i)) != NULL; i++) {
+	for (unsigned i = 0;
+		(route = element(routes, i)) != NULL && !config_is_added_fallback(route); i++) {
 		const config_setting_t *host = element(
 			config_member(route, config_member(route, "sni") ? "sni" : "host"), 0);
 		char value[48];

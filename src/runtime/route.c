@@ -4,6 +4,7 @@
 #include "config/routing/check.h"
 #include "config/routing/condition.h"
 #include "config/routing/prefix_index.h"
+#include "config/sites/fallback.h"
 #include "http/path.h"
 #include "http/readings.h"
 #include "runtime/generation.h"
@@ -223,7 +224,8 @@ static bool keeps_from(const struct config_listener *listener, struct candidate 
 {
 	const struct config_route *r = &listener->routes[away.route];
 
-	if (stand_in.route == ROUTE_NONE)
+	if (stand_in.route == ROUTE_NONE ||
+		config_route_is_fallback(&listener->routes[stand_in.route]))
 		return !r->is_unpublished;
 	if (stand_in.depth != away.depth
 			? stand_in.depth < away.depth

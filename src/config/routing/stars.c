@@ -46,22 +46,6 @@ static const char *path_without_star(
 	return arena_printf(r->arena, "%.*s", (int)strlen(route->path) - 2, route->path);
 }
 
-/* `discovery` is read after the listeners. */
-static bool is_entrypoint(const config_setting_t *list, const char *name)
-{
-	const config_setting_t *all = config_lookup(list->config, "discovery.docker.entrypoint");
-	const char *alias = sites_listener_alias(name);
-	int n = !all ? 0 : config_setting_is_scalar(all) ? 1 : config_setting_length(all);
-
-	for (int i = 0; i < n; i++) {
-		const char *text = config_setting_get_string(config_element(all, (size_t)i));
-
-		if (text && (text_eq(text, name) || text_eq(text, alias)))
-			return true;
-	}
-	return false;
-}
-
 static struct trial try_out(const struct resolution *x, bool with_wildcards)
 {
 	struct arena *scratch = x->reader->scratch;
@@ -208,7 +192,7 @@ void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
 	}
 	if (!has_stars)
 		return;
-	x.has_containers = is_entrypoint(list, l->name);
+	x.has_containers = sites_is_entrypoint(list, l->name);
 	x.literal = try_out(&x, false);
 	/* A star that turns literal changes what other entries inherit, and which routes they compete with. */
 	do

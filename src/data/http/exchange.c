@@ -3,6 +3,7 @@
 #include "base/asan.h"
 #include "config/routing/addr_set.h"
 #include "config/routing/nodes.h"
+#include "config/sites/fallback.h"
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/client_cert.h"
@@ -334,6 +335,7 @@ static bool leaves_node(struct http_exchange *x, struct match_input *in, int *ro
 {
 	const struct forwarding *f = forwarding_of(in->snapshot);
 	enum http_diversion diversion;
+	bool has_route;
 
 	if (x->restart.has_failed)
 		return false;
@@ -346,7 +348,8 @@ static bool leaves_node(struct http_exchange *x, struct match_input *in, int *ro
 		(*route < 0 || !config_route_leaves_out(&in->listener->routes[*route],
 				       in->generation->config->node)))
 		return false;
-	diversion = x->conn->http->divert(x, in, *route);
+	has_route = *route >= 0 && !config_route_is_fallback(&in->listener->routes[*route]);
+	diversion = x->conn->http->divert(x, in, has_route ? *route : ROUTE_NONE);
 	x->is_unavailable = diversion == HTTP_UNAVAILABLE || diversion == HTTP_FORBIDDEN;
 	if (diversion == HTTP_UNAVAILABLE)
 		*route = ROUTE_NONE;

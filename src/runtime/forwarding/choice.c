@@ -1,6 +1,7 @@
 #include "runtime/forwarding/choice.h"
 
 #include "config/routing/check.h"
+#include "config/sites/fallback.h"
 #include "hostmatch/directory_pattern.h"
 #include "http/path.h"
 #include "http/readings.h"
@@ -237,9 +238,17 @@ static struct forwarding_choice choose(struct forwarding_search *s)
 	return best;
 }
 
-static struct forwarding_choice choose_for(const struct forwarding *f,
-	const struct forwarding_request *r, const struct config_route *away)
+static struct forwarding_request without_fallback(struct forwarding_request r)
 {
+	if (r.own.route && config_route_is_fallback(r.own.route))
+		r.own.route = NULL;
+	return r;
+}
+
+static struct forwarding_choice choose_for(const struct forwarding *f,
+	const struct forwarding_request *request, const struct config_route *away)
+{
+	const struct forwarding_request own = without_fallback(*request), *r = &own;
 	struct forwarding_search s = {
 		.table = f, .request = r, .path = r->own.in->request->path, .away = away};
 	uint8_t normal[HTTP_HEAD_MAX];

@@ -69,13 +69,13 @@ def test_plain_sites_need_neither_acme_nor_port_443(lab, more, ports):
         assert re.findall(r'"\*:(\d+)"', output) == ports and ("redirect" in output) == ("443" in ports)
 
 
-@pytest.mark.parametrize("site, http, error", [
+@pytest.mark.parametrize("keys, http, error", [
     ('host = ["http://a.lan", "https://b.lan"]; APP', "", 'one with host = "http://a.lan" and one with host = "b.lan"'),
     (PRINTER + 'certificates = "site.pem";', "", "sites[0].certificates: a site with http:// has no certificate"),
     (PRINTER, 'tls = { certificates = "site.pem"; };', 'sites[0].host: http:// needs the listener "http"'),
 ], ids=["mixed", "certificates", "listener"])
-def test_errors_say_what_to_write(lab, site, http, error):
-    checked = lab.check(site, http=http)
+def test_errors_say_what_to_write(lab, keys, http, error):
+    checked = lab.check(keys, http=http)
     assert checked.returncode == 78 and error in checked.stderr, checked.stderr
 
 

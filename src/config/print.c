@@ -4,6 +4,7 @@
 
 #include "base/escape.h"
 #include "base/redact.h"
+#include "config/forms/headers.h"
 #include "config/reader/scan.h"
 #include "config/reader/units.h"
 
@@ -180,6 +181,8 @@ static bool is_secret(struct config_reader *r, const config_setting_t *s, const 
 
 static bool is_source_of(const struct config_expansion *e, const config_setting_t *s)
 {
+	if (config_short_header(s))
+		s = config_short_header(s);
 	for (; s; s = config_setting_parent(s))
 		if (config_setting_source_line(s) == e->key_order &&
 			text_eq(config_setting_name(s), e->key))
@@ -415,8 +418,10 @@ static void print_list(struct config_reader *r, const config_setting_t *list, in
 
 static void print_value(struct config_reader *r, const config_setting_t *s, int indent, FILE *out)
 {
-	const char *path = config_note(r, s)->path;
+	const char *path = config_note(r, s)->path, *written = config_note(r, s)->written;
 
+	if (written)
+		return print_string(r, s, written, out);
 	switch (config_setting_type(s)) {
 	case CONFIG_TYPE_GROUP:
 		fputs("{\n", out);

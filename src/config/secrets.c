@@ -1,6 +1,7 @@
 #include "config/secrets.h"
 
 #include "config/config.h"
+#include "config/forms/headers.h"
 #include "config/middleware/settings.h"
 #include "config/print.h"
 #include "config/reader/scan.h"
@@ -10,11 +11,22 @@ static void add(struct config *c, struct span secret)
 	redact_secrets_add(&c->secrets, c->arena, secret);
 }
 
+/* In `Name = ${TOKEN}`, the header's name stands for the key `value`. */
+static void add_header_variables(struct config_reader *r, const config_setting_t *header)
+{
+	for (const struct config_expansion *e = config_text_expansions(r->text); e; e = e->next)
+		if (e->key_order == config_setting_source_line(header) &&
+			text_eq(e->key, config_setting_name(header)))
+			add(r->config, span_str(e->value));
+}
+
 static void add_settings(struct config_reader *r, const config_setting_t *s)
 {
 	const char *text = config_setting_get_string(s);
 	const bool *is_secret = text ? config_secret_bytes(r, s) : NULL;
 
+	if (config_short_header(s))
+		add_header_variables(r, config_short_header(s));
 	for (size_t i = 0, start = 0; is_secret && text[i]; i++) {
 		if (!is_secret[i])
 			start = i + 1;

@@ -1,6 +1,8 @@
 #include "config/short_forms.h"
 
 #include "base/fnv.h"
+#include "config/forms/headers.h"
+#include "config/forms/redirect.h"
 #include "config/reader/tree.h"
 #include "config/reader/units.h"
 #include "config/schema/backend.h"
@@ -102,7 +104,8 @@ static const char *backend_name(struct config_reader *r, const config_setting_t 
 		detail);
 }
 
-/* An entry of `paths` appends the hash of its backend's name to the cookie that it inherits. */
+/* A default cookie name ends in the hash of its backend's name, and so does one that an entry of `paths`
+ * inherits. */
 static const char *alias_cookie(
 	struct config_reader *r, const config_setting_t *backend, const char *alias)
 {
@@ -151,6 +154,19 @@ static void expand_servers(struct config_reader *r, config_setting_t *servers)
 	}
 }
 
+/* The name depends on the backend, because two backends of one host would overwrite each other's cookie. */
+static void expand_sticky(struct config_reader *r, const config_setting_t *backend)
+{
+	config_setting_t *sticky = config_member(backend, "sticky");
+	const char *name = tree_first(r, config_member(backend, "name"));
+
+	if (!sticky || config_boolean(sticky) <= 0)
+		return;
+	tree_make_group(sticky);
+	tree_set_default(
+		r, sticky, "cookie", arena_printf(r->scratch, "aegislb-%08x", hash_text(name, 0)));
+}
+
 /* A route has its own `balance`, and its backend's name is generated. */
 static void move_backend_keys(
 	struct config_reader *r, config_setting_t *route, config_setting_t *backend)
@@ -184,6 +200,7 @@ static void expand_backend(struct config_reader *r, const config_setting_t *list
 	tree_move(r, servers, backend);
 	if (owner != listener)
 		move_backend_keys(r, owner, backend);
+	expand_sticky(r, backend);
 	note_aliases(r, listener, owner, backend);
 }
 
@@ -208,6 +225,13 @@ static void expand_listener(struct config_reader *r, config_setting_t *listener)
 				hash_text(backend_name(r, listener, route, hosts_of(route)), 0));
 		expand_backend(r, listener, route, "backend");
 	}
+	/* These come last, because a setting loses its notes when it is copied or moved. */
+	config_expand_headers(r, listener);
+	for (unsigned i = 0; (route = tree_element(config_member(listener, "routes"), i)) != NULL;
+		i++) {
+		config_expand_redirect(r, config_member(route, "redirect"));
+		config_expand_headers(r, route);
+	}
 }
 
 void config_expand_short_forms(struct config_reader *r, config_setting_t *root)
@@ -218,8 +242,12 @@ void config_expand_short_forms(struct config_reader *r, config_setting_t *root)
 		config_expand_sites(r, s);
 	for (unsigned i = 0; (s = tree_element(config_member(root, "listeners"), i)) != NULL; i++)
 		expand_listener(r, s);
-	for (unsigned i = 0; (s = tree_element(config_member(root, "backends"), i)) != NULL; i++)
+	for (unsigned i = 0; (s = tree_element(config_member(root, "backends"), i)) != NULL; i++) {
 		expand_servers(r, config_member(s, "servers"));
+		expand_sticky(r, s);
+	}
+	for (unsigned i = 0; (s = tree_element(config_member(root, "middleware"), i)) != NULL; i++)
+		config_expand_headers(r, s);
 }
 
 void config_refuse_short_form(struct config_reader *r, const config_setting_t *s, void *to)

@@ -5,8 +5,9 @@
 
 #include "config/reader/keys.h"
 
-/* Expands `sites`, `servers` outside a backend and servers given as strings, and adds default names.
- * A default name depends neither on the order of the file nor on other entries. Drains and stored
+/* Expands `sites`, `servers` outside a backend, servers given as strings, `sticky = true` and the forms in
+ * config/forms, and adds default names.
+ * A default name depends neither on the order of the file nor on other entries. Drains, cookies and stored
  * totals refer to these names, so the rules that make them must not change. */
 void config_expand_short_forms(struct config_reader *r, config_setting_t *root);
 

@@ -29,6 +29,9 @@ config_read_fn config_read_stream_auto_ban;
 /* Read the status of a redirect, or of a response with a body, into a uint16_t. */
 config_read_fn config_read_redirect_status, config_read_respond_status;
 
+/* Tests whether an entry of request_set or response_set has this key, in any letter case. */
+bool config_is_header_key(const char *name);
+
 /* Reads a media type into a const char *. */
 config_read_fn config_read_media_type;
 

@@ -82,6 +82,14 @@ static const struct config_key header_keys[] = {
 	{0},
 };
 
+bool config_is_header_key(const char *name)
+{
+	for (const struct config_key *k = header_keys; k->name; k++)
+		if (strcasecmp(k->name, name) == 0)
+			return true;
+	return false;
+}
+
 /* Reads one header to set into a struct config_header. */
 static void read_set(struct config_reader *r, const config_setting_t *s, void *to)
 {

@@ -44,6 +44,14 @@ void tree_wrap(struct config_reader *r, config_setting_t *s, const char *key)
 		tree_enclose(r, s, key);
 }
 
+void tree_make_group(config_setting_t *s)
+{
+	if (s->type == CONFIG_TYPE_STRING)
+		config_setting_set_string(s, NULL);
+	memset(&s->value, 0, sizeof(s->value));
+	s->type = CONFIG_TYPE_GROUP;
+}
+
 void tree_set_default(
 	struct config_reader *r, config_setting_t *group, const char *key, const char *text)
 {

@@ -13,6 +13,9 @@ void tree_enclose(struct config_reader *r, config_setting_t *s, const char *key)
 /* Does the same if the setting exists and is a single value. */
 void tree_wrap(struct config_reader *r, config_setting_t *s, const char *key);
 
+/* Replaces a single value with an empty group. */
+void tree_make_group(config_setting_t *s);
+
 /* Messages about an added key name its group, because the file does not have the key. */
 void tree_set_default(
 	struct config_reader *r, config_setting_t *group, const char *key, const char *text);

@@ -159,6 +159,12 @@ static const struct config_key sticky_keys[] = {
 	{0},
 };
 
+/* `true` has been expanded. */
+static void read_sticky(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	config_read_group(r, s, sticky_keys, to);
+}
+
 static const struct config_key queue_keys[] = {
 	CONFIG_KEY_NUMBER("length", config_queue, length, 0, 1000000000, .can_be_off = true,
 		.off = CONFIG_QUEUE_ANY),
@@ -214,7 +220,7 @@ static const struct config_key backend_keys[] = {
 		.max = SERVERS_MAX,
 		.expected = SERVERS_EXPECTED,
 		CONFIG_ELEMENTS(config_backend, servers, n_servers)},
-	CONFIG_KEY_GROUP("sticky", config_backend, sticky, sticky_keys),
+	CONFIG_KEY_OWN("sticky", config_backend, sticky, read_sticky, .can_be_off = true),
 	CONFIG_KEY_GROUP("queue", config_backend, queue, queue_keys, .is_implied = true),
 	CONFIG_KEY_OWN("tls", config_backend, tls, config_read_backend_tls),
 	{0},

@@ -2,6 +2,7 @@
 #include "config/schema/groups.h"
 
 #include "config/discovery.h"
+#include "config/forms/redirect.h"
 #include "config/middleware/group.h"
 #include "config/reader/misspelt.h"
 #include "config/routing/keys.h"
@@ -103,6 +104,8 @@ static void read_redirect(struct config_reader *r, const config_setting_t *s, vo
 
 	route->action = ACTION_REDIRECT;
 	redirect->status = 301;
+	if (config_setting_get_string(s))
+		return config_refuse_redirect_url(r, s);
 	config_read_group(r, s, redirect_keys, redirect);
 	if (r->errors->n_errors == errors && !redirect->scheme && !redirect->host &&
 		!redirect->path)

@@ -118,6 +118,20 @@ Test(config_short_forms, sites_mean_the_same_as_the_full_form)
 	config_free(full);
 }
 
+Test(config_short_forms, redirects_and_headers_have_the_digest_of_the_full_form)
+{
+	struct config *brief = case_load(quoted(WEB("{ redirect = 'https://a.org/b'; headers = { "
+						    "response_set = { A = '1'; B = '2'; }; }; }")));
+	struct config *full = case_load(quoted(
+		WEB("{ redirect = { scheme = 'https'; host = 'a.org'; path = '/b'; }; headers = { "
+		    "response_set = ({ name = 'A'; value = '1'; }, { name = 'B'; value = '2'; }); "
+		    "}; }")));
+
+	cr_expect_eq(brief->digest, full->digest);
+	config_free(brief);
+	config_free(full);
+}
+
 Test(config_short_forms, sites_keep_the_keys_of_their_listeners)
 {
 	struct config *c = case_load(

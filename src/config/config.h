@@ -116,6 +116,7 @@ struct config_listener {
 	uint32_t max_headers; /* headers in a request */
 	bool abort_on_close;  /* a client that closes its sending side cancels its request */
 	bool via;	      /* add a Via header */
+	bool has_route_hsts;  /* a route sets `hsts` */
 	bool coalescing; /* HTTP/2 and HTTP/3 connections may serve hosts other than their SNI name */
 	struct config_listener_timeouts timeouts;
 	const struct stream_keepalive *tcp_keepalive; /* NULL: the defaults */

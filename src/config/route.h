@@ -117,6 +117,7 @@ struct config_route {
 	/* With `is_away`: 1 + the index of the backend for whose restart requests wait; 0: none. */
 	unsigned awaited_backend;
 	struct config_acme_use acme;
+	const char *hsts;      /* the value of Strict-Transport-Security; "": off; NULL: not set */
 	const char *container; /* whose labels define a discovered route; NULL if unknown */
 };
 
@@ -129,6 +130,7 @@ struct config_host {
 		*index[2]; /* of the configured and the discovered routes; may be NULL */
 	int next;	   /* the next less specific host that matches the same names; -1: none */
 	int32_t next_priority; /* the highest among the routes of all less specific hosts */
+	const char *hsts; /* that of its widest route, for the requests whose route sets none */
 };
 
 static inline bool config_route_refuses(const struct config_route *r)

@@ -6,6 +6,7 @@
 #include "explain/forwarding.h"
 #include "explain/sample_request.h"
 #include "idna/idna.h"
+#include "runtime/hsts.h"
 #include "runtime/local_hosts.h"
 #include "runtime/maintenance.h"
 #include "runtime/snapshot.h"
@@ -307,6 +308,14 @@ static void explain_action(const struct config *c, const struct config_route *r,
 	}
 }
 
+static void explain_hsts(const struct config_listener *l, int route, struct span host, FILE *out)
+{
+	const char *value = l->tls ? hsts_of_site(l, route, host) : NULL;
+
+	if (value)
+		fprintf(out, "  hsts     %s\n", value[0] ? value : "off");
+}
+
 static void explain_http(const struct config *c, const struct snapshot *v,
 	const struct config_listener *l, const struct query *q, FILE *out)
 {
@@ -351,6 +360,7 @@ static void explain_http(const struct config *c, const struct snapshot *v,
 		return;
 	}
 	explain_pattern(l, q, route, out);
+	explain_hsts(l, route, in.host, out);
 	explain_middleware(c, l, &l->routes[route], out);
 	explain_action(c, &l->routes[route], out);
 }

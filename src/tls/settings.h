@@ -51,7 +51,7 @@ struct config_tls {
 	const char *ciphers; /* TLS 1.2 cipher list in OpenSSL's syntax */
 	const uint8_t *alpn; /* wire format (RFC 7301 3.1), preferred first */
 	size_t alpn_size;
-	uint64_t hsts_ms; /* 0: no Strict-Transport-Security */
+	const char *hsts; /* the value of Strict-Transport-Security; NULL or "": none */
 	bool strict_sni;  /* refuse names that no certificate covers */
 	enum config_tickets session_tickets;
 	const struct config_mtls *mtls; /* the first is the default and has no hosts */

@@ -186,6 +186,20 @@ static void index_routes(
 			prefix_index_new(arena, l->routes, h->routes + configured, h->n_discovered);
 }
 
+/* Browsers apply HSTS to a whole host, so the route that stands for the host decides. */
+static const char *host_hsts(const struct config_listener *l, const struct config_host *h)
+{
+	const struct config_route *widest = NULL;
+
+	for (size_t i = 0; l->has_route_hsts && i < h->n_routes - h->n_discovered; i++) {
+		const struct config_route *r = &l->routes[h->routes[i]];
+
+		if (r->nesting == 0 && (!widest || config_route_compare(r, widest) > 0))
+			widest = r;
+	}
+	return widest ? widest->hsts : NULL;
+}
+
 void config_build_hosts(
 	struct config_reader *r, const config_setting_t *routes, struct config_listener *l)
 {
@@ -214,6 +228,7 @@ void config_build_hosts(
 			hosts[i].has_away |= l->routes[d->routes[k]].is_away;
 		}
 		index_routes(r->config->arena, l, &hosts[i]);
+		hosts[i].hsts = host_hsts(l, &hosts[i]);
 	}
 	l->hosts = hosts;
 	l->n_hosts = ds.n;

@@ -11,6 +11,7 @@
 #include "config/schema/address.h"
 #include "config/schema/backend.h"
 #include "config/schema/hosts.h"
+#include "config/schema/hsts.h"
 #include "config/schema/listener.h"
 #include "config/sites/inherit.h"
 #include "config/sites/paths.h"
@@ -259,6 +260,7 @@ static const struct config_key route_keys[] = {
 	{.name = "redirect", .type = CONFIG_OWN, .read = read_redirect, .file_only = true},
 	{.name = "respond", .type = CONFIG_OWN, .read = read_respond},
 	CONFIG_KEY_OWN("acme", config_route, acme, config_read_acme_use),
+	CONFIG_KEY_OWN("hsts", config_route, hsts, config_read_hsts, .file_only = true),
 	CONFIG_KEY_PASSTHROUGH("sni", "use \"host\""),
 	CONFIG_KEY_GROUP(
 		"timeouts", config_route, timeouts, route_timeouts_keys, .file_only = true),
@@ -444,6 +446,7 @@ static void complete_routes(
 	for (size_t i = 0; i < l->n_routes; i++) {
 		routes[i] = l->routes[i];
 		routes[i].has_tls = l->tls != NULL;
+		l->has_route_hsts |= routes[i].hsts != NULL;
 		complete_timeouts(&routes[i].timeouts, &l->timeouts);
 	}
 	if (r->errors->n_errors == 0)

@@ -234,6 +234,7 @@ static const struct config_key route_keys[] = {
 	CONFIG_KEY_HTTP("split", NULL),
 	CONFIG_KEY_HTTP("redirect", NULL),
 	CONFIG_KEY_HTTP("respond", NULL),
+	CONFIG_KEY_HTTP("hsts", NULL),
 	CONFIG_KEY_ACCESS_LIST("allow", config_route, allow, "100.64.0.0/10", .min = 1),
 	CONFIG_KEY_ACCESS_LIST("deny", config_route, deny, "192.0.2.0/24"),
 	CONFIG_KEY_HTTP("timeouts", NULL),

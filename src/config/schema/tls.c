@@ -3,6 +3,7 @@
 
 #include "config/schema/acme.h"
 #include "config/schema/certificates.h"
+#include "config/schema/hsts.h"
 #include "config/schema/mtls.h"
 #include "config/value.h"
 #include "tls/certs.h"
@@ -149,7 +150,7 @@ static const struct config_key tls_keys[] = {
 		.expected = "a list of protocols such as [\"h2\", \"http/1.1\"]",
 		CONFIG_ELEMENTS(tls_text, protocols, n_protocols)},
 	CONFIG_KEY("strict_sni", CONFIG_FLAG, tls_text, tls.strict_sni),
-	CONFIG_KEY_TIMEOUT("hsts", tls_text, tls.hsts_ms, CONFIG_DURATION_MAX_MS),
+	CONFIG_KEY_OWN("hsts", tls_text, tls.hsts, config_read_hsts, .print = config_show_no_hsts),
 	CONFIG_KEY_CHOICE("session_tickets", tls_text, tls.session_tickets, ticket_words),
 	CONFIG_KEY_PATH("client_ca", tls_text, client.ca, CONFIG_PEM_EXPECTED),
 	CONFIG_KEY_PATH("client_crl", tls_text, client.crl, CONFIG_PEM_EXPECTED),

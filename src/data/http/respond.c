@@ -4,8 +4,10 @@
 #include "data/http/alt_svc.h"
 #include "data/http/chain.h"
 #include "data/io/loop.h"
+#include "data/io/tls.h"
 #include "http/status.h"
 #include "runtime/forwarding/cover.h"
+#include "runtime/hsts.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -37,21 +39,6 @@ static void put_location(
 	wire_put_text(w, "\r\n");
 }
 
-/* HSTS goes on every response over TLS (RFC 6797 7.2). */
-void http_put_hsts(
-	struct wire_writer *w, const struct http_exchange *x, const struct http_edits *edits)
-{
-	const struct config_tls *tls = http_exchange_listener(x)->tls;
-	char line[64];
-
-	if (!tls || tls->hsts_ms == 0 ||
-		http_edits_has(edits, HTTP_EDIT_ADD, span_str("Strict-Transport-Security")))
-		return;
-	snprintf(line, sizeof(line), "Strict-Transport-Security: max-age=%llu\r\n",
-		(unsigned long long)tls->hsts_ms / 1000);
-	wire_put_text(w, line);
-}
-
 static void put_own(
 	struct wire_writer *w, const struct http_edits *edits, const char *name, const char *value)
 {
@@ -61,6 +48,25 @@ static void put_own(
 	wire_put_text(w, ": ");
 	wire_put_text(w, value);
 	wire_put_text(w, "\r\n");
+}
+
+const char *http_hsts(const struct http_exchange *x)
+{
+	const struct config_listener *l = http_exchange_listener(x);
+	struct span host =
+		span_of(x->log.bytes, x->log.host_len); /* the request head may be gone */
+
+	/* If the request is too broken to have a host, the browser applies the header to the SNI name. */
+	if (l->has_route_hsts && host.n == 0 && x->conn->link.tls)
+		host = tls_name(x->conn->link.tls);
+	return hsts_value(l, x->route, host);
+}
+
+/* HSTS goes on every response over TLS (RFC 6797 7.2). */
+void http_put_hsts(
+	struct wire_writer *w, const struct http_exchange *x, const struct http_edits *edits)
+{
+	put_own(w, edits, "Strict-Transport-Security", http_hsts(x));
 }
 
 static void put_fields(struct wire_writer *w, struct http_exchange *x,

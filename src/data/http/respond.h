@@ -39,7 +39,10 @@ void http_respond_health(struct http_exchange *x, const struct config_respond *o
 /* Responds to an OPTIONS request that must not be forwarded. */
 void http_respond_options(struct http_exchange *x);
 
-/* Writes the listener's Strict-Transport-Security header, unless the edits add one. */
+/* Returns the Strict-Transport-Security value of the request's site or listener, or NULL. */
+const char *http_hsts(const struct http_exchange *x);
+
+/* Writes that header, unless the edits add one. */
 void http_put_hsts(
 	struct wire_writer *w, const struct http_exchange *x, const struct http_edits *edits);
 

@@ -530,13 +530,11 @@ bool head_writer_put_as_received(
 
 /* --- responses --- */
 
-/* Tests whether the listener sets HSTS. Its header then replaces the server's, since the listener
- * terminates TLS. */
+/* Tests whether the site or the listener sets HSTS. That header then replaces the server's, since TLS
+ * ends here. */
 static bool has_hsts(const struct http_exchange *x)
 {
-	const struct config_tls *tls = http_exchange_listener(x)->tls;
-
-	return tls && tls->hsts_ms > 0 && !x->proxy->is_hop;
+	return !x->proxy->is_hop && http_hsts(x);
 }
 
 static bool forwards_response_header(const struct http_exchange *x, const struct hop_by_hop *hop,

@@ -118,7 +118,7 @@ def expand(text: str, group: str, mode: str) -> str:
             required["mode"] = f'mode = "{mode}";'
             if "servers" not in keys_of(text):
                 required["routes"] = ENTRIES["listeners.routes"].example
-            if "acme" in keys_of(text, 1):  # a route's key needs the listener's
+            if {"acme", "hsts"} & keys_of(text, 1):  # these keys of a route need TLS on the listener
                 required["tls"] = "tls = { acme = true; };"
         if group in ONE_OF and keys_of(text).isdisjoint(ONE_OF[group]):
             required[ONE_OF[group][0]] = GROUPS[group][ONE_OF[group][0]].example

@@ -93,7 +93,8 @@ VALUES = {
     "up": [[{"backend": "web"}], [{"backend": "db"}]], "up.server": ["s1", "s2", "s3"],
     **dict.fromkeys(["all", "any"], [[{"path": "/api"}, {"method": ["GET"]}], [{"client": [FRIENDS]}]]),
     "not": [[{"path": "/other"}], [{"client": [GUESTS]}]],
-    "routes.redirect": [{"host": "one.test"}, {"host": "two.test"}], "host": ["one.test", "two.test"],
+    "routes.redirect": [{"host": "one.test"}, {"host": "two.test"}, "https://three.test/a"],
+    "hsts": [{"max_age": "50s"}, "70s", True, False], "host": ["one.test", "two.test"],
     "respond": [{"body": "one"}, {"status": 410}], "respond.status": [201, 410],
     "redirect.status": [302, 308], "redirect_regex.status": [301, 307], "error_pages.status": [200, 410],
     **dict.fromkeys(["respond.type", "error_pages.type"], ["text/css", "application/json"]),
@@ -128,7 +129,7 @@ VALUES = {
 
     "source": [["127.0.0.5"], ["127.0.0.6"]], "retry_on": [[418], [502]], "queue": [{"length": 5}, {"timeout": "9s"}],
     "restart_wait": ["20ms", "40ms"],  # the probes of a backend without servers wait this long
-    "sticky": [{"cookie": "lb1"}, {"cookie": "lb2"}], "sticky.cookie": ["lb1", "lb2"],
+    "sticky": [{"cookie": "lb1"}, {"cookie": "lb2"}, True, False], "sticky.cookie": ["lb1", "lb2"],
     "attributes": ["Path=/api", "Path=/; Secure"], "slow_start": ["100ms", "200ms"],
     "servers.health": [{"port": 8001}, {"port": 8000}], "port": [8000, 8001],
     "dns": [{"nameservers": [f"127.0.0.1:{port}"]} for port in (5301, 5302)],

@@ -1,13 +1,12 @@
 #include "config/advice.h"
 
-#include "base/redact.h"
 #include "base/textfile.h"
-#include "config/middleware/group.h"
+#include "config/advice/internal.h"
 #include "config/reader/keys.h"
+#include "config/reader/tree.h"
 #include "config/schema/certificates.h"
 #include "config/sites/certificates.h"
 #include "config/sites/sites.h"
-#include "http/authority.h"
 #include "net/local_addr.h"
 #include "paths/paths.h"
 #include "tls/certs.h"
@@ -22,15 +21,6 @@
 static const config_setting_t *element(const config_setting_t *group, const char *list, size_t i)
 {
 	return config_element(config_setting_get_member(group, list), i);
-}
-
-static bool has_port(const struct config_listener *l, uint16_t port)
-{
-	for (size_t i = 0; i < l->n_binds; i++)
-		if (port >= l->binds[i].addr.port &&
-			port - l->binds[i].addr.port <= l->binds[i].extra_ports)
-			return true;
-	return false;
 }
 
 /* --- addresses --- */
@@ -186,44 +176,6 @@ const char *config_forgotten_cluster(const struct config *c, char buf[CONFIG_ADV
 	return buf;
 }
 
-/* --- redirects --- */
-
-/* Returns whether the route itself serves this host, which may include a port. */
-static bool is_own_host(
-	const struct config_listener *l, const struct config_route *route, const char *host)
-{
-	struct http_authority authority;
-	char name[HOSTNAME_SIZE];
-
-	if (!http_authority_parse(span_str(host), &authority) ||
-		!has_port(l, authority.port ? authority.port
-			     : l->tls	    ? 443
-					    : 80) ||
-		hostname_normalize(authority.host, name) < 0)
-		return false;
-	for (size_t i = 0; i < route->n_names; i++)
-		if (strcmp(route->names[i], name) == 0)
-			return true;
-	return false;
-}
-
-/* Warns when the Location would equal the requested URL. */
-static void warn_loop(struct config_reader *r, const config_setting_t *s,
-	const struct config_listener *l, const struct config_route *route)
-{
-	const struct config_redirect *to = &route->redirect;
-	const char *scheme = l->tls ? "https" : "http";
-
-	if (route->action != ACTION_REDIRECT || route->match || to->path ||
-		(to->scheme && strcmp(to->scheme, scheme) != 0) ||
-		(to->host && !is_own_host(l, route, to->host)))
-		return;
-	config_warning(r, config_setting_get_member(s, "redirect"),
-		"causes a redirect loop, because requests here have that %s already; expected "
-		"another scheme, host or path",
-		to->host ? "host" : "scheme");
-}
-
 /* --- cookies --- */
 
 static const char *cookie_of(const struct config *c, const struct config_route *route)
@@ -257,49 +209,6 @@ static bool warn_cookies(struct config_reader *r, const config_setting_t *s,
 		return true;
 	}
 	return false;
-}
-
-/* --- literal strings --- */
-
-/* Recognises the variable syntax of nginx, HAProxy and Apache. */
-static bool has_variable(const char *value)
-{
-	for (const char *c = value; *c; c++)
-		if ((c[0] == '$' && ((c[1] >= 'a' && c[1] <= 'z') || c[1] == '{')) ||
-			(c[0] == '%' && (c[1] == '[' || c[1] == '{')))
-			return true;
-	return false;
-}
-
-static void warn_variables(struct config_reader *r, const config_setting_t *headers,
-	const char *list, const struct config_header *set, size_t n, const char *instead)
-{
-	char quoted[CONFIG_QUOTED_MAX];
-
-	for (size_t i = 0; i < n; i++) {
-		const config_setting_t *value =
-			config_setting_get_member(element(headers, list, i), "value");
-
-		if (value && has_variable(set[i].value) && !config_variable_in(r, value))
-			config_warning(r, value,
-				"found %s, which is sent literally; use template instead of "
-				"value%s",
-				redact_is_secret_name(span_str(set[i].name))
-					? REDACTED
-					: config_quoted(set[i].value, quoted),
-				instead);
-	}
-}
-
-static void warn_headers(
-	struct config_reader *r, const config_setting_t *s, const struct config_headers *h)
-{
-	const config_setting_t *headers = config_setting_get_member(s, "headers");
-
-	warn_variables(r, headers, "request_set", h->request_set, h->n_request_set,
-		"; X-Real-IP, Forwarded and X-Forwarded-For, -Proto, -Host and -Port are set "
-		"automatically");
-	warn_variables(r, headers, "response_set", h->response_set, h->n_response_set, "");
 }
 
 /* --- TLS --- */
@@ -429,12 +338,18 @@ static void advise_backend(struct config_reader *r, const config_setting_t *s,
 	warn_checks(r, s, b, use);
 }
 
+/* `s` is a route, a listener or a named middleware. */
+static void advise_middleware(struct config_reader *r, const config_setting_t *s)
+{
+	advise_headers(r, s);
+	advise_access_lists(r, s);
+}
+
 static void advise_route(struct config_reader *r, const config_setting_t *s,
 	const struct config_listener *l, const struct config_route *route)
 {
-	warn_loop(r, s, l, route);
-	if (route->middleware)
-		warn_headers(r, s, &route->middleware->headers);
+	advise_redirect(r, s, l, route);
+	advise_plain_http(r, s, l, route);
 	if (l->tls)
 		config_advise_names(r, s, l->tls, route);
 	config_advise_site_tls(r, s, route);
@@ -465,11 +380,16 @@ void config_advise(
 			warn_plain_port(r, s, l);
 			warn_certificates(r, s, l->tls->certs);
 		}
+		advise_middleware(r, s);
+		for (size_t k = 0; k < l->n_routes; k++)
+			advise_middleware(r, element(s, "routes", k));
 		for (size_t k = 0; k < l->n_routes && l->mode == MODE_HTTP; k++)
 			advise_route(r, element(s, "routes", k), l, &l->routes[k]);
 		for (size_t k = 0; k < l->n_hosts && !warn_cookies(r, s, l, &l->hosts[k]); k++)
 			;
 	}
+	for (unsigned i = 0; tree_element(config_member(root, "middleware"), i); i++)
+		advise_middleware(r, element(root, "middleware", i));
 	for (size_t i = 0; i < c->n_backends; i++)
 		advise_backend(r, element(root, "backends", i), &c->backends[i], uses[i]);
 }

@@ -1,5 +1,7 @@
 /* Reads the values that several middleware types, and routes, share. */
 #include "config/middleware/internal.h"
+#include "config/middleware/placeholders.h"
+#include "config/print.h"
 #include "http/bytes.h"
 
 void config_read_valid(struct config_reader *r, const config_setting_t *s,
@@ -47,6 +49,21 @@ static bool is_url_text(struct span text)
 	return text.n > 0 && http_is_all(text, HTTP_BYTE_TARGET);
 }
 
+/* Returns the end of an error, which has our names for another proxy's placeholders, or "". */
+static const char *translation_hint(struct config_reader *r, const config_setting_t *s)
+{
+	struct translation t =
+		placeholders_translate(r->scratch, config_setting_get_string(s), true);
+
+	if (!t.example.ours || config_variable_in(r, s))
+		return "";
+	if (placeholders_can_show(t.template) && !config_secret_bytes(r, s))
+		return arena_printf(
+			r->scratch, "; write %s = \"%s\";", config_setting_name(s), t.template);
+	return arena_printf(r->scratch, "; write %s for %.*s", t.example.ours,
+		(int)t.example.text.n, (const char *)t.example.text.p);
+}
+
 /* Validates a template and counts its parts. Returns SIZE_MAX after an error. */
 static size_t count_parts(
 	struct config_reader *r, const config_setting_t *s, struct span rest, bool for_page)
@@ -63,8 +80,9 @@ static size_t count_parts(
 		config_error(r, s,
 			"unknown variable %.*s; expected %s{client_ip}, {client_port}, {method}, "
 			"{scheme}, {host}, {hostname}, {port}, {path}, {query}, {uri}, {url}, "
-			"{node}, {header:NAME}, {cookie:NAME}, {query:NAME}, or {{ for a brace",
-			(int)strcspn(at, "}") + 1, at, for_page ? "{status}, " : "");
+			"{node}, {header:NAME}, {cookie:NAME}, {query:NAME}, or {{ for a brace%s",
+			(int)strcspn(at, "}") + 1, at, for_page ? "{status}, " : "",
+			translation_hint(r, s));
 		return SIZE_MAX;
 	}
 	return n;

@@ -12,8 +12,8 @@ ADMIN = '{ path = "/admin"; allow = ["10.0.0.0/8"]; backend = "app"; }'
 STRIP = '{ path = "/api"; rewrite = { strip_prefix = "/api"; }; backend = "app"; }'
 
 
-def warnings(tmp_path, routes=(ROOT,), backend="", listener=""):
-    (tmp_path / "conf").write_text(f"""
+def warnings(tmp_path, routes=(ROOT,), backend="", listener="", top=""):
+    (tmp_path / "conf").write_text(f"""{top}
         listeners = ({{ name = "web"; mode = "http"; bind = "*:8080"; {listener} routes = ({",".join(routes)}); }});
         backends = ({{ name = "app"; {backend} servers = ({{ name = "a"; address = "127.0.0.1:9000"; }}); }});""")
     result = subprocess.run([AEGISLB, "-c", "-f", "conf"], cwd=tmp_path, capture_output=True, text=True, check=True)
@@ -94,3 +94,113 @@ def test_certificate_with_too_many_names(tmp_path):
     command = f"openssl req -x509 {KEY} -subj /CN=a -keyout - -addext subjectAltName={names}"
     (tmp_path / "a.pem").write_bytes(subprocess.check_output(command.split()))
     assert "limit of 1024 names" in warnings(tmp_path, listener='tls = { certificates = ["a.pem"]; };')
+
+
+def setting(line, name="X-A"):
+    return f'headers = {{ request_set = {{ name = "{name}"; {line} }}; }};'
+
+
+def app(keys):
+    return [f'{{ backend = "app"; {keys} }}']
+
+
+@pytest.mark.parametrize("key", ["value", "template"])
+@pytest.mark.parametrize("theirs, ours", [
+    ("$remote_addr", "{client_ip}"), ("$scheme://$host$request_uri", "{scheme}://{hostname}{uri}"),
+    ("$http_user_agent", "{header:user-agent}"), ("$cookie_my_id/$arg_a", "{cookie:my_id}/{query:a}"),
+    ("${host}", "{hostname}"), ("%[src]:%cp", "{client_ip}:{client_port}"), ("%[req.hdr(X-B)]", "{header:X-B}"),
+    ("{remote_host}", "{client_ip}"), ("{http.request.header.X-B}", "{header:X-B}"),
+    ("%{REMOTE_ADDR}s", "{client_ip}"), ("%{X-B}i", "{header:X-B}"), ("{method} $uri", "{method} {path}"),
+])
+def test_a_placeholder_gets_a_line_that_loads(tmp_path, key, theirs, ours):
+    line = f'template = "{ours}";'
+    try:
+        text = warnings(tmp_path, app(setting(f'{key} = "{theirs}";')))
+    except subprocess.CalledProcessError as error:
+        assert key == "template" and "unknown variable" in error.stderr
+        text = error.stderr
+    assert line in text
+    assert "conf:" not in warnings(tmp_path, app(setting(line)))
+
+
+@pytest.mark.parametrize("headers, message", [
+    ('{ X-A = "{client_ip}"; }', '.X-A: {client_ip} is sent literally; write request_set = ( { name = "X-A"; '
+                                 'template = "{client_ip}"; } );'),
+    ('{ X-A = "$host"; X-B = "1"; }', '"{hostname}"; }, { OTHER HEADERS } );'),
+    ('{ X-A = "{a}$host"; }', 'template = "{{a}{hostname}";'),
+    ('{ X-Forwarded-For = "$proxy_add_x_forwarded_for"; }', "remove this entry, because aegislb sets X-Forwarded-For"),
+    ('{ X-A = "$host $ssl_protocol"; }', "$ssl_protocol is sent literally; aegislb has no such variable"),
+    ('{ Authorization = "hunter2 $cookie_a"; }', 'template = "...{cookie:a}...";'),
+    *((f'{{ X-A = "{value}"; }}', None) for value in (
+        "pa$sword", "5 $, 100%, %20, $1", r'{\"path\": 1}', "/odata/$metadata", "{1}", "%c3%a9", "%[", "%{", "${")),
+    ('{ Link = "</search{query}>"; Authorization = "a$b_c"; X-A = "Bearer a$b_c"; }', None),
+    ('{ name = "X-A"; template = "{{host} {host}"; }', None),
+])
+def test_placeholders_in_each_place(tmp_path, headers, message):
+    keys = f"headers = {{ request_set = {headers}; }};"
+    for place in dict(routes=app(keys)), dict(listener=keys), dict(top=f'middleware = ({{ name = "m"; {keys} }});',
+                                                                   routes=app('middleware = "m";')):
+        text = warnings(tmp_path, **place)
+        assert text.count(message) == 1 if message else "conf:" not in text, text
+        assert "hunter2" not in text
+
+
+@pytest.mark.parametrize("allow, deny, line", [
+    ('"10.0.0.0/8"', '"0.0.0.0/0"', 'keep only allow = ["10.0.0.0/8"];'),
+    ('["10.0.0.0/8", "fd00::/8"]', '["::/0", "10.1.0.0/16"]', 'write deny = ["10.1.0.0/16"];'),
+    ('["10.0.0.0/8"]', '["::/0", "10.1.0.0/16"]', None),
+    ('["0.0.0.0/0"]', '["::/0"]', None),
+])
+def test_allow_with_deny_for_everything(tmp_path, allow, deny, line):
+    keys = f"allow = {allow}; deny = {deny};"
+    for place in dict(routes=app(keys)), dict(listener=keys), dict(top=f'middleware = ({{ name = "m"; {keys} }});',
+                                                                   routes=app('middleware = "m";')):
+        text = warnings(tmp_path, **place)
+        assert line in text if line else "conf:" not in text, text
+
+
+def test_a_path_may_be_closed_to_everyone(tmp_path):
+    routes = app('allow = "10.0.0.0/8"; paths = ({ path = "/a"; deny = "0.0.0.0/0"; });')
+    assert "conf:" not in warnings(tmp_path, routes)
+
+
+SLASH = '{ host = "a.test"; path = "/app"; redirect = "/app/"; }'
+EXACT = 'path = "/app"; exact = true;'
+
+
+@pytest.mark.parametrize("routes, advice", [
+    ([SLASH], EXACT),
+    ([SLASH.replace('"/app/"', '{ path = "/app/"; }')], EXACT),
+    ([SLASH.replace('"/app/"', '"http://a.test:8080/app/"')], EXACT),
+    ([SLASH.replace("path", "path_prefix")], "replace path_prefix with " + EXACT),
+    ([SLASH, '{ path = "/app/"; backend = "app"; }'], EXACT),
+    ([SLASH, '{ host = "b.test"; path = "/app/"; backend = "app"; }'], EXACT),
+    (app('host = "a.test"; paths = ({ path = "/app"; redirect = "/app/"; });'), EXACT),
+    ([SLASH.replace("/app/", "/app")], "have that path already"),
+    ([SLASH.replace('path = "/app";', EXACT)], None),
+    ([SLASH.replace("/app/", "/application")], None),
+    ([SLASH.replace("/app/", "https://a.test/app/")], None),
+    ([SLASH.replace("/app/", "http://b.test:8080/app/")], None),
+    ([SLASH.replace("path", 'match = { method = "POST"; }; path')], None),
+    ([SLASH, '{ host = "a.test"; path = "/app/"; backend = "app"; }'], None),
+    ([SLASH, '{ path = "/app/"; priority = 1; backend = "app"; }'], None),
+    ([SLASH.replace("a.test", "*.test"), '{ host = "a.test"; path = "/app/"; backend = "app"; }'], None),
+])
+def test_redirect_into_its_own_path(tmp_path, routes, advice):
+    text = warnings(tmp_path, [*routes, ROOT])
+    assert advice in text and "redirect loop" in text if advice else "conf:" not in text, text
+
+
+@pytest.mark.parametrize("site, line", [
+    ('host = "a.test"; SERVERS tls = false;', 'host = "http://a.test";'),
+    ('host = ["a.test", "b.test"]; SERVERS tls = "off";', 'host = ["http://a.test", "http://b.test"];'),
+    ('host = "a.test"; SERVERS tls = true; paths = ({ path = "/a"; SERVERS tls = false; });', None),
+    ('host = "a.test"; SERVERS tls = false; hsts = true;', None),
+    ('host = "a.test"; redirect = "/app/";', 'paths = ( { path = "/"; exact = true; redirect = "/app/"; } );'),
+    ('host = "a.test"; SERVERS paths = ( { path = "/"; exact = true; redirect = "/app/"; } );', None),
+])
+def test_warnings_about_a_site(tmp_path, site, line):
+    site = site.replace("SERVERS", 'servers = ["127.0.0.1:9000"];')
+    acme = 'acme = { agree_tos = true; directory = "https://127.0.0.1:1/"; };'
+    text = warnings(tmp_path, top=f"sites = ({{ {site} }}); {acme}")
+    assert line in text if line else "conf:" not in text, text

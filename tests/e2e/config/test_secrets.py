@@ -79,7 +79,8 @@ def run(conf, *arguments):
     (f'forward_auth = {{ url = "http://u:{SECRET * 30}@127.0.0.1:1/" = }};', ""),
     (f'auth = {{ users = "ann:$2y$05${SECRET}"; }};', ""),
     (f'headers = {{ request_set = ["X-Api-Key: {SECRET}"]; }};', ""),
-    (f'headers = {{ request_set = {{ name = "X-Api-Key"; value = "a${SECRET}"; }}; }};', ""),
+    (f'headers = {{ request_set = {{ name = "X-Api-Key"; value = "a${SECRET} $host"; }}; }};', ""),
+    (f'headers = {{ request_set = {{ X-Api-Key = {SECRET}; }}; }};', ""),
     (f'headers = {{ request_set = {{ name = "X-Api-Key"; template = "{SECRET}{{x"; }}; }};', ""),
     (f'headers = {{ request_set = {{ name = "X-Api-Key"; value = {SECRET}; }}; }};', ""),
     (f'match = {{ cookie = {{ name = "session"; value = "{SECRET}"; }}; }};', ""),
@@ -98,4 +99,4 @@ def test_secrets_in_the_configuration_stay_hidden(tmp_path, route, top):
             respond = {{ status = 200; }}; }} ); }} );""")
     output = run(conf, "-c") + run(conf, "--explain", f"a.test/ header=Cookie:session={SECRET}")
     assert SECRET not in output
-    assert re.search(r'\*\*\*|near "value"|\.template: ', output)
+    assert re.search(r'\*\*\*|near "value"|\.(template|value): ', output)

@@ -94,6 +94,7 @@ static void add_listener(struct haproxy *h, struct hap_listener *l)
 	}
 	if (conf_find(l->conf, "closed")) {
 		conf_remove(l->conf, "closed");
+		conf_remove(l->conf, "allow");
 		hap_all_networks(l->conf, "deny");
 	}
 	if (conf_find(l->conf, "routes")) { /* the routes go last */

@@ -70,7 +70,8 @@ Test(config_advice, redirect_to_the_same_scheme_gets_a_loop_warning)
 {
 	expect_route_warnings("{ redirect = { scheme = \"http\"; }; }", LOOP("scheme"));
 	expect_route_warnings("{ redirect = { scheme = \"https\"; }; }", "");
-	expect_route_warnings("{ redirect = { scheme = \"http\"; path = \"/x\"; }; }", "");
+	expect_route_warnings(
+		"{ exact = true; redirect = { scheme = \"http\"; path = \"/x\"; }; }", "");
 	write_certificate("DNS:b.example");
 	expect_warnings("\"*:443\"",
 		"{ host = [\"b.example\"]; backend = \"b\"; }, { redirect = { scheme = \"https\"; "
@@ -128,12 +129,12 @@ Test(config_advice, variable_in_a_fixed_header_value_gets_a_warning)
 		"{ backend = \"b\"; headers = { request_set = ( { name = \"X-Real-IP\"; value = "
 		"\"$remote_addr\"; } );\nresponse_set = ( { name = \"X-A\"; value = \"1\"; }, { "
 		"name = \"X-B\"; value = \"a %[src]\"; } ); }; }",
-		"t.conf:2: listeners[0].routes[1].headers.request_set[0].value: found "
-		"\"$remote_addr\", which is sent literally; use template instead of value; "
-		"X-Real-IP, Forwarded and X-Forwarded-For, -Proto, -Host and -Port are set "
-		"automatically\n"
-		"t.conf:3: listeners[0].routes[1].headers.response_set[1].value: found \"a "
-		"%[src]\", which is sent literally; use template instead of value");
+		"t.conf:2: listeners[0].routes[1].headers.request_set[0].value: $remote_addr is "
+		"sent "
+		"literally; remove this entry, because aegislb sets X-Real-IP by default, or "
+		"replace value with template = \"{client_ip}\";\n"
+		"t.conf:3: listeners[0].routes[1].headers.response_set[1].value: %[src] is sent "
+		"literally; replace value with template = \"a {client_ip}\";");
 	expect_route_warnings("{ backend = \"b\"; headers = { response_set = ( { name = \"X-A\"; "
 			      "value = \"5 $, 100%, %20, $1\"; } ); }; }",
 		"");

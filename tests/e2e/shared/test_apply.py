@@ -1,6 +1,7 @@
 """`aegisctl apply` on a healthy pair is a transaction, as clients see it. The tests share one cluster."""
 
 import contextlib
+import http.client
 import itertools
 import re
 import ssl
@@ -47,6 +48,21 @@ def expect_refusal(pair, text, reason, **options):
         status, output = pair.nodes[0].apply(text, **options)
     assert status == 1 and re.search(reason, output) and "Activating" not in output, output
     assert state(pair) == before
+
+
+def test_short_forms_mean_the_same_on_both_nodes(pair):
+    pair.must_apply(web(site("shop", '''sticky = true; hsts = "1d"; headers = { response_set = { X-A = "1"; }; };
+        paths = ( { path = "/old"; redirect = "/new"; } );'''), mark=next(marks)))
+    cookies = set()
+    for node in pair.nodes:
+        assert pair.get("shop", "/old", node.address)[0] == 301
+        with contextlib.closing(http.client.HTTPConnection("shop.example.org")) as connection:
+            connection.sock = pair.connect("shop", node.address)
+            connection.request("GET", "/")
+            headers = connection.getresponse().headers
+        assert (headers["X-A"], headers["Strict-Transport-Security"]) == ("1", "max-age=86400")
+        cookies.add(headers["Set-Cookie"].split("=")[0])
+    assert len(cookies) == 1
 
 
 def test_one_command_protects_a_new_site_on_both_nodes(pair):

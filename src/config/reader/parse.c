@@ -2,9 +2,11 @@
 
 #include "config/reader/parse.h"
 
+#include "base/redact.h"
 #include "config/reader/reader.h"
 #include "config/reader/scan.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -122,10 +124,16 @@ static struct span without_secrets(struct span line)
 {
 	static const char *const keys[] = {
 		"password", "token", "value", "template", "entries", "command", "send"};
+	struct span rest = line, key;
+	int depth = 0;
 
 	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
 		if (memmem(line.p, line.n, keys[i], strlen(keys[i])))
 			return span_str(keys[i]);
+	/* A header's name can be a key too. Our own keys have neither capitals nor hyphens. */
+	while ((key = next_key(&rest, &depth)).n > 0)
+		if ((isupper(key.p[0]) || memchr(key.p, '-', key.n)) && redact_is_secret_name(key))
+			return key;
 	return line;
 }
 

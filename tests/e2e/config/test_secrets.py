@@ -99,4 +99,4 @@ def test_secrets_in_the_configuration_stay_hidden(tmp_path, route, top):
             respond = {{ status = 200; }}; }} ); }} );""")
     output = run(conf, "-c") + run(conf, "--explain", f"a.test/ header=Cookie:session={SECRET}")
     assert SECRET not in output
-    assert re.search(r'\*\*\*|near "value"|\.(template|value): ', output)
+    assert re.search(r'\*\*\*|near "(value|X-Api-Key)"|\.(template|value): ', output)

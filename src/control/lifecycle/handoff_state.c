@@ -8,6 +8,7 @@
 #include "control/monitoring/stats/history.h"
 #include "control/monitoring/stats/sampler.h"
 
+#include <errno.h>
 #include <jansson.h>
 #include <sodium.h>
 #include <stddef.h>
@@ -70,7 +71,7 @@ static json_t *server_text(const struct handoff_deps *deps, const struct server 
 		json_array_append_new(by_status, json_integer((json_int_t)s->checks_by_status[i]));
 	return json_pack(
 		"{s:s,s:s,s:i,s:i,s:i,s:b,s:b,s:i,s:i,s:I,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,"
-		"s:I,s:b,s:b,s:o,s:o}",
+		"s:I,s:i,s:b,s:b,s:o,s:o}",
 		"backend", s->backend->conf->name, "server", s->name, "score", s->health.score,
 		"rise", s->health.rise, "fall", s->health.fall, "checked", s->checks_enabled,
 		"judged", s->has_result, "status", (int)r->status, "code", r->code, "duration_us",
@@ -81,8 +82,8 @@ static json_t *server_text(const struct handoff_deps *deps, const struct server 
 		"down_since", (json_int_t)s->down_since.us, "down_total_us",
 		(json_int_t)s->down_total_us, "checks_failed", (json_int_t)s->checks_failed,
 		"checks_passed", (json_int_t)s->checks_passed, "times_down",
-		(json_int_t)s->times_down, "detail_is_cause", r->detail_is_cause, "unresolved",
-		s->unresolved, "by_status", by_status, "counters",
+		(json_int_t)s->times_down, "hint", (int)r->hint, "detail_is_cause",
+		r->detail_is_cause, "unresolved", s->unresolved, "by_status", by_status, "counters",
 		counters(deps, sum_server, s->id, &sampler_cleared(deps->sampler)->servers[s->id],
 			SERVER_COUNTERS));
 }
@@ -220,6 +221,18 @@ static uint64_t number(const json_t *o, const char *name)
 	return (uint64_t)json_integer_value(json_object_get(o, name));
 }
 
+/* Releases up to 0.6.0 pass on only the text. These are their words, whatever this release writes. */
+static enum check_hint hint_of_old_detail(const char *detail)
+{
+	if (text_eq(detail, "closed without a response"))
+		return CHECK_HINT_NO_RESPONSE;
+	if (strstr(detail, "requires a valid client certificate"))
+		return CHECK_HINT_CLIENT_CERTIFICATE;
+	if (strstr(detail, "internal error") || strstr(detail, "unrecognized name"))
+		return CHECK_HINT_SERVER_NAME;
+	return text_eq(detail, strerror(EACCES)) ? CHECK_HINT_NO_PERMISSION : CHECK_HINT_NONE;
+}
+
 static void load_check(struct server *s, const json_t *o)
 {
 	const char *detail = json_string_value(json_object_get(o, "detail"));
@@ -234,6 +247,10 @@ static void load_check(struct server *s, const json_t *o)
 		.duration_us = number(o, "duration_us")};
 	if (detail)
 		snprintf(s->last_check.detail, sizeof(s->last_check.detail), "%s", detail);
+	if (!json_object_get(o, "hint"))
+		s->last_check.hint = hint_of_old_detail(s->last_check.detail);
+	else if (number(o, "hint") < CHECK_HINTS)
+		s->last_check.hint = (enum check_hint)number(o, "hint");
 	s->last_check_at.us = number(o, "check_at");
 	s->last_check_wall_us = number(o, "check_wall_us");
 	for (unsigned i = 0; i < CHECK_STATUSES; i++)

@@ -30,6 +30,7 @@ static void take_tls_reason(struct probe *p)
 	p->got_alert = ERR_GET_REASON(ERR_peek_error()) > SSL_AD_REASON_OFFSET;
 	if (p->plan->backend_tls)
 		reason = tls_strerror(tls_client_error(p->ssl));
+	p->result.hint = check_hint_of_error(tls_client_error(p->ssl));
 	probe_detail(p, reason ? reason : "unknown reason");
 	ERR_clear_error();
 }

@@ -81,6 +81,7 @@ void probe_refused(struct probe *p, int error)
 	if (is_path_error)
 		status = CHECK_L4REFUSED;
 	p->result.status = status;
+	p->result.hint = check_hint_of_error(error);
 	p->result.is_backlog_full = is_path_error && error == EAGAIN;
 	p->error = error;
 	if (is_path_error || status == CHECK_SOCKET || status == CHECK_L4ERROR ||
@@ -120,6 +121,12 @@ static void finish_with_cause(struct probe *p, enum check_status status, const c
 {
 	p->result.detail_is_cause = true;
 	finish_with_detail(p, status, cause);
+}
+
+static void finish_without_response(struct probe *p)
+{
+	p->result.hint = CHECK_HINT_NO_RESPONSE;
+	finish_with_detail(p, CHECK_L7MALFORMED, "closed without a response");
 }
 
 void probe_finish_content(struct probe *p)
@@ -177,7 +184,7 @@ static enum probe_progress not_moved(struct probe *p, enum probe_progress progre
 	else if (p->state == PROBE_READING_RESPONSE && p->len > 0)
 		finish_with_detail(p, CHECK_L7MALFORMED, "closed before the end of the headers");
 	else
-		finish_with_detail(p, CHECK_L7MALFORMED, "closed without a response");
+		finish_without_response(p);
 	return PROBE_OVER;
 }
 

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Names the reporting peers: "lb-02" or "lb-02 and 2 more". */
-static const char *describe_peer_result(
+/* Names the reporting peers: "lb-02" or "lb-02 and 2 more". Returns whether there are several. */
+static bool describe_peer_result(
 	const struct shared_health *h, const struct server *s, enum health_view state, char buf[96])
 {
 	const char *first = NULL;
@@ -31,13 +31,14 @@ static const char *describe_peer_result(
 		snprintf(buf, 96, "%.63s and %u more", first, more);
 	else
 		snprintf(buf, 96, "%.63s", first ? first : "nobody");
-	return buf;
+	return more > 0;
 }
 
 static void log_reachability(const struct shared_health *h, const struct server *s, bool lost)
 {
 	char who[96];
 
+	describe_peer_result(h, s, HEALTH_UP, who);
 	if (lost && (s->addr.family == AF_UNIX || addr_is_local(&s->addr)))
 		log_warning("health", "%s/%s is down on this node only: check the local service",
 			s->backend->conf->name, s->name);
@@ -45,8 +46,7 @@ static void log_reachability(const struct shared_health *h, const struct server 
 		log_warning("health",
 			"%s/%s is unreachable from here only: %s can reach it; check this node's "
 			"routes and firewalls",
-			s->backend->conf->name, s->name,
-			describe_peer_result(h, s, HEALTH_UP, who));
+			s->backend->conf->name, s->name, who);
 	else if (server_is_up(s))
 		log_notice("health", "%s/%s is reachable from here again", s->backend->conf->name,
 			s->name);
@@ -56,12 +56,13 @@ static void adopt(struct shared_health *h, struct server *s, const struct health
 {
 	enum health_view verdict = health_adopted(v);
 	char who[96], why[128];
+	bool are_several;
 
 	if (v->own != HEALTH_UNKNOWN || verdict == HEALTH_UNKNOWN || shared_health_home(h, s))
 		return;
 	h->servers[s->id].adopted = true;
-	describe_peer_result(h, s, verdict, who);
-	snprintf(why, sizeof(why), "as %s %s", who, strstr(who, " and ") ? "see it" : "sees it");
+	are_several = describe_peer_result(h, s, verdict, who);
+	snprintf(why, sizeof(why), "as %s %s", who, are_several ? "see it" : "sees it");
 	servers_adopt(h->deps.servers, s, verdict == HEALTH_UP, why);
 }
 

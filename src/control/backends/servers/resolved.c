@@ -273,6 +273,7 @@ static void add_member(struct servers *s, struct backend *b, const struct config
 void servers_set_absent(struct servers *s, struct server *srv, bool is_absent)
 {
 	static const struct check_result absent = {.status = CHECK_L4UNREACHABLE,
+		.hint = CHECK_HINT_MEMBER_STOPPED,
 		.detail_is_cause = true,
 		.detail = "its cluster member is not running"};
 

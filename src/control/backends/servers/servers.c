@@ -327,6 +327,7 @@ void servers_connect_failed(struct servers *s, uint32_t id, int error, struct mo
 		return;
 	if (tls_is_error(error)) {
 		snprintf(r.detail, sizeof(r.detail), "%s", tls_strerror(error));
+		r.hint = check_hint_of_error(error);
 		log_tls_error(srv, error, now);
 	}
 	if (!srv->checks_enabled && server_await_after(s, srv, &r))

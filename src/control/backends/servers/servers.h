@@ -62,8 +62,23 @@ static inline bool check_failed_to_connect(enum check_status status)
 	return status >= CHECK_L4REFUSED && status <= CHECK_L4ERROR;
 }
 
+/* The causes within a status for which there is advice. A hot upgrade passes on the numbers, so add new ones last. */
+enum check_hint {
+	CHECK_HINT_NONE,
+	CHECK_HINT_NO_RESPONSE,	       /* the server closed the connection without one */
+	CHECK_HINT_CLIENT_CERTIFICATE, /* the server requires a valid one */
+	CHECK_HINT_SERVER_NAME,	   /* the TLS handshake failed as it does for a wrong SNI name */
+	CHECK_HINT_NO_PERMISSION,  /* to connect */
+	CHECK_HINT_MEMBER_STOPPED, /* the server is a cluster member that is not running */
+	CHECK_HINTS
+};
+
+/* `error` is an errno, or a code of tls/client_error.h. */
+enum check_hint check_hint_of_error(int error);
+
 struct check_result {
 	enum check_status status;
+	enum check_hint hint;
 	int code;     /* HTTP status, or 0 */
 	uint32_t mss; /* the server's MSS; 0: unknown */
 	uint64_t duration_us;

@@ -73,6 +73,15 @@ enum check_status check_status_of_errno(int error)
 	}
 }
 
+enum check_hint check_hint_of_error(int error)
+{
+	if (error == TLS_ERROR_CLIENT_CERTIFICATE)
+		return CHECK_HINT_CLIENT_CERTIFICATE;
+	if (tls_is_name_error(error))
+		return CHECK_HINT_SERVER_NAME;
+	return error == EACCES ? CHECK_HINT_NO_PERMISSION : CHECK_HINT_NONE;
+}
+
 const char *check_cause(const struct check_result *r, char buf[CHECK_CAUSE_MAX])
 {
 	const char *cause = check_statuses[r->status].cause;

@@ -325,7 +325,7 @@ static bool may_lack_host(const struct server *s)
 		(h->site_host && !problems_checks_other_port(s)))
 		return false;
 	return s->last_check.status == CHECK_L7RESET ||
-	       text_eq(s->last_check.detail, "closed without a response") ||
+	       s->last_check.hint == CHECK_HINT_NO_RESPONSE ||
 	       (s->last_check.status == CHECK_L7STATUS &&
 		       (code / 100 == 3 || code == 400 || code == 403 || code == 404 ||
 			       code == 421));
@@ -374,24 +374,22 @@ static const char *advice_on_check(struct pass *p, const struct server *s)
 static const char *advice_on(struct pass *p, const struct server *s, const char *address)
 {
 	enum check_status status = s->last_check.status;
+	enum check_hint hint = s->last_check.hint;
 
 	if (s->backend->conf->tls && status == CHECK_L6CERTIFICATE)
 		return "its certificate is not accepted: correct tls.ca and tls.server_name, or "
 		       "renew an expired one; tls = { verify = false; } lets anyone on the network "
 		       "pose as the server";
-	if (s->backend->conf->tls &&
-		strstr(s->last_check.detail, "requires a valid client certificate"))
+	if (s->backend->conf->tls && hint == CHECK_HINT_CLIENT_CERTIFICATE)
 		return "set the backend's tls.certificate and tls.key";
-	if (s->backend->conf->tls && status == CHECK_L6RESPONSE &&
-		(strstr(s->last_check.detail, "internal error") ||
-			strstr(s->last_check.detail, "unrecognized name")))
+	if (s->backend->conf->tls && status == CHECK_L6RESPONSE && hint == CHECK_HINT_SERVER_NAME)
 		return "the server may need the site's name (SNI): set tls.server_name";
 	if (status == CHECK_L7STATUS && (s->backend->conf->health.steps & HEALTH_STEP_MYSQL))
 		return "the server refuses the check: see its log, and check that health.user can "
 		       "log in from this node without a password";
 	if (s->addr.family == AF_UNIX && paths_sandbox_hint(address)[0])
 		return paths_sandbox_hint(address);
-	if (s->addr.family == AF_UNIX && strstr(s->last_check.detail, strerror(EACCES)))
+	if (s->addr.family == AF_UNIX && hint == CHECK_HINT_NO_PERMISSION)
 		return "give aegislb's user write permission on the socket, and access to its "
 		       "directory";
 	if ((status == CHECK_L4TIMEOUT || status == CHECK_L4UNREACHABLE) &&
@@ -424,7 +422,7 @@ static void report_health(struct pass *p, const struct server *s, const char *na
 		down.severity = PROBLEM_NOTICE;
 	health_count(&s->health, &passed, &needed);
 	addr_format(&s->addr, address);
-	if (s->unresolved && strstr(s->last_check.detail, "cluster member"))
+	if (s->unresolved && s->last_check.hint == CHECK_HINT_MEMBER_STOPPED)
 		problems_add(p->list, &down, name,
 			"DOWN (%s): start it, or open its cluster port; see `show cluster`",
 			s->last_check.detail);

@@ -407,6 +407,7 @@ struct elect_quorum {
 	bool gateway_silent;	    /* two voters: the gateway has not responded for seconds */
 	bool other_left;	    /* two voters: the other one announced that it left */
 	char text[ELECT_TEXT_SIZE]; /* the reason, for operators */
+	bool text_has_count;	    /* it says how many voters are alive */
 };
 
 struct elect_vip_status {

@@ -162,6 +162,7 @@ static bool verdict(struct elect *e, bool met, const char *fmt, ...)
 	va_start(args, fmt);
 	vsnprintf(e->quorum.text, sizeof(e->quorum.text), fmt, args);
 	va_end(args);
+	e->quorum.text_has_count = false;
 	return met;
 }
 
@@ -280,8 +281,10 @@ static bool majority_quorum(struct elect *e)
 
 	if (met)
 		e->may_serve_alone = true;
-	return verdict(e, met, "%u of %u voters alive, %u needed%s", q->alive, q->voters, q->needed,
+	verdict(e, met, "%u of %u voters alive, %u needed%s", q->alive, q->voters, q->needed,
 		e->isolated ? ": this node is isolated" : "");
+	e->quorum.text_has_count = true;
+	return met;
 }
 
 /* Appends advice for the operator to the reason for a missing quorum. */
@@ -321,8 +324,11 @@ static bool joint_quorum(struct elect *e)
 
 	for (size_t i = 1; i < e->n_nodes; i++)
 		alive += elect_is_joining(&e->nodes[i]) && elect_is_heard(e, &e->nodes[i]);
-	return elect_is_joint_majority(e, alive, of) ||
-	       verdict(e, false, "%u of %u voters alive, including joining nodes", alive, of);
+	if (elect_is_joint_majority(e, alive, of))
+		return true;
+	verdict(e, false, "%u of %u voters alive, including joining nodes", alive, of);
+	e->quorum.text_has_count = true;
+	return false;
 }
 
 void elect_decide_quorum(struct elect *e, struct mono now)

@@ -116,7 +116,7 @@ static void add_listener(struct list *l, const config_setting_t *listener)
 
 		snprintf(value, sizeof(value), "%" PRIx64 " %u", config_digest_entry(route),
 			count_earlier_rivals(l, routes, i));
-		add(l, host ? "host " : "listener ", host ? text_of(l, host) : name,
+		add(l, host ? CONFIG_SECTION_HOST : "listener ", host ? text_of(l, host) : name,
 			config_hash(name, value));
 	}
 }

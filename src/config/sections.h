@@ -8,6 +8,9 @@
 #include "base/span.h"
 #include "config/reader/reader.h"
 
+/* Starts the name of a host's section. Nodes exchange these names, so it is the same in every release. */
+#define CONFIG_SECTION_HOST "host "
+
 /* Returns the list in r->arena. The configuration must have no errors. */
 struct span config_sections(struct config_reader *r, const config_setting_t *root);
 

@@ -108,11 +108,21 @@ static void describe(const struct group *g, FILE *out)
 
 struct differences {
 	FILE *out;
+	char *hosts; /* cluster_agreement.differing_hosts */
 	const struct group *pair[2];
 	struct span named[SECTIONS_MAX];
 	unsigned n;
 	bool has_more;
 };
+
+static void add_host(char hosts[CLUSTER_AGREEMENT_SIZE], struct span section)
+{
+	size_t used = strlen(hosts), prefix = strlen(CONFIG_SECTION_HOST);
+
+	if (section.n > prefix && memcmp(section.p, CONFIG_SECTION_HOST, prefix) == 0)
+		snprintf(hosts + used, CLUSTER_AGREEMENT_SIZE - used, "%s%.*s", used > 0 ? " " : "",
+			(int)(section.n - prefix), (const char *)section.p + prefix);
+}
 
 static void name_section(void *arg, struct span name, const bool is_in[2])
 {
@@ -130,6 +140,7 @@ static void name_section(void *arg, struct span name, const bool is_in[2])
 	if (is_in[0] != is_in[1])
 		fprintf(d->out, " (not on %s)", d->pair[is_in[0]]->names[0]);
 	d->named[d->n++] = name;
+	add_host(d->hosts, name);
 }
 
 /* Any member of a group can supply its list. */
@@ -148,9 +159,10 @@ static struct span sections_of(const struct group *g)
 }
 
 /* Returns false if a list has not arrived. */
-static bool name_sections(struct cluster *cl, struct group *groups, unsigned n, FILE *out)
+static bool name_sections(struct cluster *cl, struct group *groups, unsigned n, FILE *out,
+	char ret_hosts[CLUSTER_AGREEMENT_SIZE])
 {
-	struct differences d = {.out = out};
+	struct differences d = {.out = out, .hosts = ret_hosts};
 	bool is_complete = true;
 
 	for (unsigned i = 0; i < n; i++) {
@@ -204,11 +216,12 @@ void cluster_agreement(struct cluster *cl, enum cluster_role role, struct cluste
 		return;
 	for (unsigned i = 0; i < n; i++)
 		describe(&groups[i], out);
-	ret->is_incomplete = !name_sections(cl, groups, n, out);
+	ret->is_incomplete = !name_sections(cl, groups, n, out, ret->differing_hosts);
 	fclose(out);
 }
 
-static void check_role(struct cluster *cl, enum cluster_role role, char logged[320])
+static void check_role(
+	struct cluster *cl, enum cluster_role role, char logged[CLUSTER_AGREEMENT_SIZE])
 {
 	const char *nodes = cluster_role_name(role);
 	struct cluster_agreement a;
@@ -230,7 +243,7 @@ static void check_role(struct cluster *cl, enum cluster_role role, char logged[3
 	memcpy(logged, a.text, sizeof(a.text));
 }
 
-void cluster_agreement_log(struct cluster *cl, char logged[CLUSTER_ROLES][320])
+void cluster_agreement_log(struct cluster *cl, char logged[CLUSTER_ROLES][CLUSTER_AGREEMENT_SIZE])
 {
 	for (enum cluster_role role = 0; role < CLUSTER_ROLES; role++)
 		check_role(cl, role, logged[role]);

@@ -4,11 +4,16 @@
 
 #include "control/cluster/cluster.h"
 
+enum { CLUSTER_AGREEMENT_SIZE = 320 };
+
 struct cluster_agreement {
 	unsigned digests;   /* distinct digests; more than one is a mismatch */
 	bool may_differ;    /* digests differ, which routing by host allows */
 	bool is_incomplete; /* a list of sections has yet to arrive */
-	char text[320];	    /* for a mismatch: which nodes have which digest, and what differs */
+	/* For a mismatch: which nodes have which digest, and what differs. */
+	char text[CLUSTER_AGREEMENT_SIZE];
+	char differing_hosts
+		[CLUSTER_AGREEMENT_SIZE]; /* those that `text` names, separated by spaces */
 };
 
 enum cluster_role {
@@ -31,6 +36,6 @@ void cluster_agreement(struct cluster *cl, enum cluster_role role, struct cluste
 
 /* Logs each role's result if it differs from the one remembered in `logged`, and offers this node's
  * sections while its role has a mismatch. */
-void cluster_agreement_log(struct cluster *cl, char logged[CLUSTER_ROLES][320]);
+void cluster_agreement_log(struct cluster *cl, char logged[CLUSTER_ROLES][CLUSTER_AGREEMENT_SIZE]);
 
 #endif

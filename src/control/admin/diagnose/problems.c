@@ -45,17 +45,14 @@ static bool concerns(struct diagnosis *d, const struct problem *p)
 	return found || json_object_get(d->subjects, word) || strcmp(word, d->normal) == 0;
 }
 
-/* Tests whether the warning about unequal configurations lists this host. */
-static bool differs_between_nodes(const struct diagnosis *d, const char *text)
+static bool differs_between_nodes(const struct diagnosis *d, const struct problem *p)
 {
-	const char *at = strstr(text, "; they differ in ");
+	for (const char *at = p->differing_hosts; at && *at; at += *at == ' ') {
+		size_t n = strcspn(at, " ");
 
-	if (!at)
-		return false;
-	while ((at = strstr(at, " host "))) {
-		at += strlen(" host ");
-		if (span_eq(span_of(at, strcspn(at, " ,;")), span_str(d->normal)))
+		if (span_eq(span_of(at, n), span_str(d->normal)))
 			return true;
+		at += n;
 	}
 	return false;
 }
@@ -81,7 +78,7 @@ static void on_problem(void *arg, const struct problem *p, const char *text)
 	if (concerns(d, p))
 		textbuf_fmt(is_fault || p->is_cause ? finding(d) : remark(d), "%s%s%s\n",
 			p->subject, p->joint ? p->joint : ": ", text);
-	else if (differs_between_nodes(d, text))
+	else if (differs_between_nodes(d, p))
 		textbuf_fmt(remark(d), "%s; compare `show routes` and the files on these nodes\n",
 			text);
 	else if (is_fault && d->n_others++ < OTHERS_SHOWN)

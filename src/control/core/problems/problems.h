@@ -30,6 +30,8 @@ struct problem {
 	/* Host names, wildcards and backend names, separated by spaces, or "*" for all. `diagnose NAME` counts
 	 * the problem as a cause if this or the subject matches, and only mentions it otherwise. May be NULL. */
 	const char *affects;
+	/* Hosts whose settings differ between the nodes, in the same form. `diagnose` remarks on them. May be NULL. */
+	const char *differing_hosts;
 	bool no_alert; /* for a threshold, or if another alert covers the problem */
 	bool is_cause; /* a notice that `diagnose NAME` counts as a fault if it matches */
 	unsigned

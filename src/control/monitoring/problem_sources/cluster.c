@@ -23,20 +23,21 @@ PROBLEM_KIND(member_left, PROBLEM_NOTICE, "An operator stopped a member.",
 	"Start it, or `forget` it.", .alert = "member_lost");
 
 /* Warnings are normal during a rolling change, and the alert for a lost member covers its effects. */
-static void report_warnings(const struct subsystems *deps, const json_t *warnings,
+static void report_warnings(const struct subsystems *deps, const struct cluster_warnings *warnings,
 	bool is_member_lost, struct problems *list)
 {
-	for (size_t i = 0; i < json_array_size(warnings); i++) {
-		const char *text = json_string_value(json_array_get(warnings, i));
-		bool is_chosen = strncmp(text, "quorum = ", strlen("quorum = ")) == 0;
-		bool is_rejection = strcmp(text, cluster_rejection_reason(deps->cluster)) == 0;
+	for (size_t i = 0; i < warnings->n; i++) {
+		const struct cluster_warning *w = &warnings->all[i];
+		bool is_rejection = w->kind == CLUSTER_WARNING_REJECTION;
 		struct problem p = problem_cluster;
 
-		if (is_chosen || text_starts(text, "this node sends heartbeats late"))
+		if (w->kind == CLUSTER_WARNING_QUORUM_NONE ||
+			w->kind == CLUSTER_WARNING_LATE_HEARTBEATS)
 			p.severity = PROBLEM_NOTICE;
 		p.no_alert = is_member_lost && !is_rejection;
 		p.alert_after_s = is_rejection ? 0 : 120;
-		problems_add(list, &p, deps->process->config->cluster.name, "%s", text);
+		p.differing_hosts = w->differing_hosts;
+		problems_add(list, &p, deps->process->config->cluster.name, "%s", w->text);
 	}
 }
 
@@ -90,8 +91,8 @@ static void report_no_quorum(
 
 static void report_membership(const struct subsystems *deps, struct problems *list)
 {
-	const char *name = deps->process->config->cluster.name;
-	json_t *cluster = name ? cluster_json(deps) : NULL, *item;
+	struct cluster_warnings warnings;
+	json_t *cluster = cluster_json_and_warnings(deps, &warnings), *item;
 	const json_t *quorum = json_object_get(cluster, "quorum");
 	bool is_member_lost = false;
 	size_t i;
@@ -117,7 +118,7 @@ static void report_membership(const struct subsystems *deps, struct problems *li
 			json_text_of(item, "name"), "member %s",
 			is_dead ? "is dead" : "was stopped");
 	}
-	report_warnings(deps, json_object_get(cluster, "warnings"), is_member_lost, list);
+	report_warnings(deps, &warnings, is_member_lost, list);
 	json_decref(cluster);
 }
 
@@ -126,6 +127,6 @@ void problems_of_cluster(const struct subsystems *deps, struct problems *list)
 {
 	cluster_report_faults(deps->cluster, list);
 	cluster_report_identity(deps->cluster, list);
-	if (!cluster_is_outside(deps->cluster))
+	if (deps->process->config->cluster.name && !cluster_is_outside(deps->cluster))
 		report_membership(deps, list);
 }

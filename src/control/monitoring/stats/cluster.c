@@ -20,33 +20,45 @@
 
 /* --- warnings --- */
 
-enum { WARNINGS_MAX = 40, WARNING_BYTES = 384 };
-
-struct warnings {
-	char text[WARNINGS_MAX][WARNING_BYTES];
-	size_t n;
-};
-
-__attribute__((format(printf, 2, 3))) static void warn(struct warnings *w, const char *fmt, ...)
+/* Returns the new warning, or NULL if the list is full. */
+__attribute__((format(printf, 2, 3))) static struct cluster_warning *warn(
+	struct cluster_warnings *w, const char *fmt, ...)
 {
+	struct cluster_warning *added;
 	va_list ap;
 
-	if (w->n == WARNINGS_MAX)
-		return;
+	if (w->n == CLUSTER_WARNINGS_MAX)
+		return NULL;
+	added = &w->all[w->n++];
+	*added = (struct cluster_warning){.kind = CLUSTER_WARNING_OTHER};
 	va_start(ap, fmt);
-	vsnprintf(w->text[w->n++], WARNING_BYTES, fmt, ap);
+	vsnprintf(added->text, sizeof(added->text), fmt, ap);
 	va_end(ap);
+	return added;
 }
 
-static void warn_digests(const struct subsystems *deps, struct warnings *w)
+static void warn_as(struct cluster_warnings *w, enum cluster_warning_kind kind, const char *text)
+{
+	struct cluster_warning *added = warn(w, "%s", text);
+
+	if (added)
+		added->kind = kind;
+}
+
+static void warn_digests(const struct subsystems *deps, struct cluster_warnings *w)
 {
 	for (enum cluster_role work = 0; work < CLUSTER_ROLES; work++) {
+		struct cluster_warning *added;
 		struct cluster_agreement a;
 
 		cluster_agreement(deps->cluster, work, &a);
-		if (a.digests > 1)
-			warn(w, "digest differs: the configurations of the %s are not equal: %s",
-				cluster_role_name(work), a.text);
+		if (a.digests <= 1)
+			continue;
+		added = warn(w, "digest differs: the configurations of the %s are not equal: %s",
+			cluster_role_name(work), a.text);
+		if (added)
+			memcpy(added->differing_hosts, a.differing_hosts,
+				sizeof(a.differing_hosts));
 	}
 }
 
@@ -77,12 +89,12 @@ static bool has_heard_nobody(const struct subsystems *deps)
 	return others > removed && cluster_members(deps->cluster) == 1;
 }
 
-static void warn_standing(const struct subsystems *deps, struct warnings *w)
+static void warn_standing(const struct subsystems *deps, struct cluster_warnings *w)
 {
 	struct gossip_self s = cluster_connectivity(deps->cluster);
 
 	if (cluster_rejection_reason(deps->cluster)[0])
-		warn(w, "%s", cluster_rejection_reason(deps->cluster));
+		warn_as(w, CLUSTER_WARNING_REJECTION, cluster_rejection_reason(deps->cluster));
 	else if (s.isolated && vip_explains_isolation(deps->vip))
 		warn(w, "no peer is reachable: see `show problems` for the cause");
 	else if (s.isolated || has_heard_nobody(deps))
@@ -93,12 +105,13 @@ static void warn_standing(const struct subsystems *deps, struct warnings *w)
 	if (s.unheard)
 		warn(w, "this node receives heartbeats, but its own do not reach its peers");
 	if (s.lagging)
-		warn(w, "this node sends heartbeats late and is not voting (is it overloaded?)");
+		warn_as(w, CLUSTER_WARNING_LATE_HEARTBEATS,
+			"this node sends heartbeats late and is not voting (is it overloaded?)");
 	if (s.protocol == 0)
 		warn(w, "the nodes have no protocol version in common: upgrade the oldest");
 }
 
-static void warn_liveness(const struct subsystems *deps, struct warnings *w)
+static void warn_liveness(const struct subsystems *deps, struct cluster_warnings *w)
 {
 	for (size_t i = 0; i < cluster_members(deps->cluster); i++) {
 		const struct cluster_member *m = cluster_member_at(deps->cluster, i);
@@ -112,7 +125,7 @@ static void warn_liveness(const struct subsystems *deps, struct warnings *w)
 	}
 }
 
-static void warn_vips(const struct subsystems *deps, struct warnings *w)
+static void warn_vips(const struct subsystems *deps, struct cluster_warnings *w)
 {
 	for (size_t i = 0; deps->vip && i < vip_count(deps->vip); i++) {
 		struct vip_status v;
@@ -126,7 +139,7 @@ static void warn_vips(const struct subsystems *deps, struct warnings *w)
 }
 
 /* A misspelt `prefer` would otherwise go unnoticed. The name may belong to an absent voter. */
-static void warn_prefer(const struct subsystems *deps, struct warnings *w)
+static void warn_prefer(const struct subsystems *deps, struct cluster_warnings *w)
 {
 	struct elect_quorum q;
 
@@ -145,7 +158,7 @@ static void warn_prefer(const struct subsystems *deps, struct warnings *w)
 
 /* Warns about replaced nodes that are still voters. Without a majority this node may be the
  * isolated one, so it must not suggest `forget`. Nor while datagrams are refused: their sender runs. */
-static void warn_absent(const struct subsystems *deps, struct warnings *w)
+static void warn_absent(const struct subsystems *deps, struct cluster_warnings *w)
 {
 	struct elect_quorum q = {0};
 	const char *name;
@@ -160,7 +173,7 @@ static void warn_absent(const struct subsystems *deps, struct warnings *w)
 			name, name);
 }
 
-static void warn_gateway(const struct subsystems *deps, struct warnings *w)
+static void warn_gateway(const struct subsystems *deps, struct cluster_warnings *w)
 {
 	char gateway[ADDR_TEXT_MAX];
 
@@ -175,7 +188,7 @@ static void warn_gateway(const struct subsystems *deps, struct warnings *w)
 			"VIPs; set cluster.gateway");
 }
 
-static void collect_warnings(const struct subsystems *deps, struct warnings *w)
+static void collect_warnings(const struct subsystems *deps, struct cluster_warnings *w)
 {
 	w->n = 0;
 	if (!cluster_enabled(deps->cluster))
@@ -195,7 +208,8 @@ static void collect_warnings(const struct subsystems *deps, struct warnings *w)
 		warn(w, "%s", cluster_pending_key_change(deps->cluster));
 	if (deps->process->config->cluster.n_vips > 0 &&
 		deps->process->config->cluster.quorum == QUORUM_NONE)
-		warn(w, "quorum = \"none\": in a partition, both sides hold every VIP (split "
+		warn_as(w, CLUSTER_WARNING_QUORUM_NONE,
+			"quorum = \"none\": in a partition, both sides hold every VIP (split "
 			"brain)");
 }
 
@@ -252,14 +266,12 @@ static json_t *json_members(const struct subsystems *deps)
 	return array;
 }
 
-static json_t *json_warnings(const struct subsystems *deps)
+static json_t *json_warnings(const struct cluster_warnings *w)
 {
 	json_t *array = json_array();
-	struct warnings w;
 
-	collect_warnings(deps, &w);
-	for (size_t i = 0; array && i < w.n; i++)
-		json_array_append_new(array, json_string(w.text[i]));
+	for (size_t i = 0; array && i < w->n; i++)
+		json_array_append_new(array, json_string(w->all[i].text));
 	return array;
 }
 
@@ -337,14 +349,22 @@ static json_t *json_vips(const struct subsystems *deps)
 	return list;
 }
 
-json_t *cluster_json(const struct subsystems *deps)
+json_t *cluster_json_and_warnings(const struct subsystems *deps, struct cluster_warnings *ret)
 {
+	collect_warnings(deps, ret);
 	return json_pack("{s:s,s:s?,s:o,s:o,s:o,s:o,s:o,s:o*}", "node", deps->process->config->node,
 		"cluster", deps->process->config->cluster.name, "cluster_id",
 		json_hex(cluster_enabled(deps->cluster), cluster_identity(deps->cluster)),
 		"members", json_members(deps), "vips", json_vips(deps), "quorum",
 		deps->vip ? vip_quorum_json(deps->vip) : json_quorum_seen(deps), "warnings",
-		json_warnings(deps), "mirroring", mirror_json(deps->mirror));
+		json_warnings(ret), "mirroring", mirror_json(deps->mirror));
+}
+
+json_t *cluster_json(const struct subsystems *deps)
+{
+	struct cluster_warnings unused;
+
+	return cluster_json_and_warnings(deps, &unused);
 }
 
 /* --- text --- */
@@ -442,7 +462,7 @@ static void write_quorum(const struct subsystems *deps, struct textbuf *out)
 	vip_quorum(deps->vip, &q);
 	textbuf_fmt(out, "quorum %s, rule %s: ", q.met ? "met" : "NOT MET",
 		q.rule == ELECT_NONE ? "none" : "majority");
-	if (!strstr(q.text, "voters alive")) /* some reasons include the count */
+	if (!q.text_has_count)
 		textbuf_fmt(
 			out, "%u of %u voters alive%s", q.alive, q.voters, q.text[0] ? ", " : "");
 	textbuf_fmt(out, "%s\n", q.text);
@@ -488,7 +508,7 @@ static void write_keys(const struct subsystems *deps, struct textbuf *out)
 
 void cluster_text(const struct subsystems *deps, struct textbuf *out)
 {
-	struct warnings w;
+	struct cluster_warnings w;
 
 	if (!cluster_enabled(deps->cluster)) {
 		textbuf_fmt(out, "no cluster is configured: node %s is standalone\n",
@@ -507,6 +527,6 @@ void cluster_text(const struct subsystems *deps, struct textbuf *out)
 	textbuf_fmt(out, "cluster id: %016" PRIx64 "\n", cluster_identity(deps->cluster));
 	collect_warnings(deps, &w);
 	for (size_t i = 0; i < w.n; i++)
-		textbuf_fmt(out, "warning: %s\n", w.text[i]);
+		textbuf_fmt(out, "warning: %s\n", w.all[i].text);
 	write_members(deps, out);
 }

@@ -5,6 +5,7 @@
 
 #include "control/backends/health/shared_health.h"
 #include "control/backends/servers/servers.h"
+#include "control/cluster/config_agreement.h"
 #include "control/monitoring/stats/table.h"
 #include "textbuf/textbuf.h"
 
@@ -29,6 +30,27 @@ const char *cluster_health_name(const struct shared_health *h, const struct serv
 
 /* Formats one element of `show health`. */
 json_t *server_health_json(const struct subsystems *deps, const struct server *s);
+
+enum cluster_warning_kind {
+	CLUSTER_WARNING_OTHER,
+	CLUSTER_WARNING_REJECTION, /* cluster_rejection_reason() */
+	CLUSTER_WARNING_LATE_HEARTBEATS,
+	CLUSTER_WARNING_QUORUM_NONE,
+};
+
+enum { CLUSTER_WARNINGS_MAX = 40 };
+
+struct cluster_warnings {
+	struct cluster_warning {
+		enum cluster_warning_kind kind;
+		char text[384];
+		char differing_hosts[CLUSTER_AGREEMENT_SIZE]; /* see struct cluster_agreement */
+	} all[CLUSTER_WARNINGS_MAX];
+	size_t n;
+};
+
+/* Returns cluster_json(), and also the warnings that it contains. */
+json_t *cluster_json_and_warnings(const struct subsystems *deps, struct cluster_warnings *ret);
 
 /* Format `show health` and `show cluster`. */
 json_t *health_json(const struct subsystems *deps);

@@ -16,13 +16,18 @@
 /* Distinguishes discovered backends and middleware from configured ones. */
 #define CONFIG_DISCOVERED_PREFIX "docker:"
 
+/* These texts are stored in discovered.conf, which other releases read too. They never change. */
+
 /* Why a route is closed until the next list of containers, and after that list. */
 #define CONFIG_CONTAINER_STOPPED "the container has stopped"
 #define CONFIG_CONTAINERS_AWAY "no container of the service is running and healthy"
 /* Why a route with middleware is closed if its label uses an alias that the file does not. */
 #define CONFIG_ROUTER_UNPUBLISHED "its entry point is not in discovery.docker.entrypoint"
 
-/* The `mode` of an HTTP router with one of the last two reasons. Earlier releases skip it. */
+/* Matches the reason "CONTAINER: LABEL: MESSAGE" if the label is a router's list of middleware. */
+#define CONFIG_MIDDLEWARE_LABEL_PATTERN "*: traefik.http.routers.*.middlewares[:[]*"
+
+/* The `mode` of a router with CONFIG_CONTAINERS_AWAY or CONFIG_ROUTER_UNPUBLISHED. Earlier releases skip it. */
 #define CONFIG_MODE_AWAY "away"
 
 enum { CONFIG_ENTRYPOINTS_MAX = 32, CONFIG_DOCKER_TEXT_SIZE = 512 };

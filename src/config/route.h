@@ -67,6 +67,12 @@ struct config_balance {
 
 struct config_condition;
 
+enum config_closed_by {
+	CLOSED_BY_OTHER,      /* also for a route that is not closed */
+	CLOSED_BY_STOP,	      /* its container has stopped since the last list of containers */
+	CLOSED_BY_MIDDLEWARE, /* it names one that is unsupported, undefined or invalid */
+};
+
 struct config_route {
 	const char **names; /* normalised; "*.x" are wildcards; none: any name */
 	size_t n_names;
@@ -110,6 +116,7 @@ struct config_route {
 	struct config_listener_timeouts timeouts;   /* the listener's, with the route's overrides */
 	const struct config_middleware *middleware; /* NULL: none */
 	const char *closed; /* why a discovered route refuses its clients; may be NULL */
+	enum config_closed_by closed_by; /* the same as a value */
 	/* A closed HTTP route whose containers are away. It keeps its middleware. With `gives_way`, another
 	 * route with the same guards takes its requests (runtime/guards/stand_in.h). */
 	bool is_away, gives_way;

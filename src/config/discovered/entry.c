@@ -24,6 +24,7 @@ const char *discovered_end(struct adding *a, const config_setting_t *s)
 	char first[512] = "";
 
 	a->own.errors = a->errors;
+	a->first_error_at = a->trial.first_error_at;
 	config_errors_report(&a->trial, &report);
 	if (!report.warnings) { /* only an out-of-memory report lacks the array */
 		config_errors_out_of_memory(a->errors);

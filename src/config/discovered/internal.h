@@ -21,7 +21,8 @@ struct adding {
 	const config_setting_t *root, *known; /* of the file, and of the discovered text */
 	bool is_format_1;
 	struct config_backend *backends;
-	struct config_errors trial; /* errors of the entry that is being read */
+	struct config_errors trial;		/* errors of the entry that is being read */
+	const config_setting_t *first_error_at; /* in the entry that was read last; may be NULL */
 	struct config_errors *errors;
 	bool is_quiet; /* the entry's messages are dropped */
 	/* Why a backend or middleware was rejected, by its name. */

@@ -1,4 +1,6 @@
 /* Adds discovered routes to a listener. */
+#include "config-build.h"
+
 #include "config/advice.h"
 #include "config/discovered/internal.h"
 #include "config/middleware/settings.h"
@@ -9,6 +11,7 @@
 #include "config/schema/hosts.h"
 #include "config/schema/listener.h"
 
+#include <fnmatch.h>
 #include <string.h>
 
 static struct span route_key(struct adding *a, const char *name, const struct config_route *route)
@@ -95,16 +98,30 @@ static const char *find_rejected(struct adding *a, const config_setting_t *s)
 	return why;
 }
 
+static bool is_within(const config_setting_t *s, const config_setting_t *outer)
+{
+	while (s && s != outer)
+		s = config_setting_parent(s);
+	return s != NULL;
+}
+
 static void open_route(struct adding *a, const config_setting_t *s, struct config_route *route)
 {
+	const config_setting_t *middleware = config_member(s, "middleware");
 	struct config_route then;
 
 	route->closed = find_rejected(a, s);
-	if (route->closed)
+	if (route->closed) {
+		if (middleware && route->closed == find_rejected(a, middleware))
+			route->closed_by = CLOSED_BY_MIDDLEWARE;
 		return;
+	}
 	route->closed = read_route(a, s, &then);
-	if (route->closed)
+	if (route->closed) {
+		if (middleware && is_within(a->first_error_at, middleware))
+			route->closed_by = CLOSED_BY_MIDDLEWARE;
 		return;
+	}
 	route->action = then.action;
 	route->backend = then.backend;
 	route->respond = then.respond;
@@ -167,6 +184,16 @@ static void read_awaited(struct adding *a, const config_setting_t *s, struct con
 	route->n_nodes = n;
 }
 
+/* discovered.conf has only the text. */
+static enum config_closed_by closed_by_of(const char *stored)
+{
+	if (text_eq(stored, CONFIG_CONTAINER_STOPPED))
+		return CLOSED_BY_STOP;
+	if (fnmatch(CONFIG_MIDDLEWARE_LABEL_PATTERN, stored, FNM_CASEFOLD) == 0)
+		return CLOSED_BY_MIDDLEWARE;
+	return CLOSED_BY_OTHER;
+}
+
 static bool read_format_2(struct adding *a, const config_setting_t *s, struct config_route *ret)
 {
 	const char *why;
@@ -192,6 +219,7 @@ static bool read_format_2(struct adding *a, const config_setting_t *s, struct co
 		ret->closed = why;
 	} else if (config_member(s, "closed")) {
 		ret->closed = arena_strdup(a->own.arena, string_of(config_member(s, "closed")));
+		ret->closed_by = closed_by_of(ret->closed);
 		keep_guards(a, s, ret);
 		read_awaited(a, s, ret);
 	} else {
@@ -220,9 +248,11 @@ static bool add_stream_route(struct adding *a, struct config_route *route)
 	}
 	if (is_plain && route->n_allow > 0 && l->n_allow > 0)
 		route->closed = "both the router and the listener have an allow list";
-	if (config_route_leaves_out(route, a->own.config->node))
+	if (config_route_leaves_out(route, a->own.config->node)) {
 		route->closed = "the label aegislb.nodes leaves this node out, and TCP routers are "
 				"not forwarded";
+		route->closed_by = CLOSED_BY_OTHER;
+	}
 	route->n_nodes = 0;
 	if (route->closed || route->action != ACTION_BACKEND)
 		route->backend = discovered_empty_backend(a);

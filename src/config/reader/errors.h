@@ -38,6 +38,7 @@ struct config_errors {
 	size_t n_messages;
 	size_t n_errors, n_warnings; /* including omitted ones */
 	bool out_of_memory;
+	const struct config_setting_t *first_error_at; /* set by config_error(); may be NULL */
 	struct config_needs *needs; /* the other result of a load, valid or not; may be NULL */
 	struct config_listed_warnings *listed; /* filled by config_errors_report(); may be NULL */
 };

@@ -1,14 +1,10 @@
 /* Compares a container's router with a route of the file that takes its requests. */
-#define _GNU_SOURCE /* FNM_CASEFOLD */
-
 #include "explain/doors/internal.h"
 
 #include "config/discovery.h"
 #include "config/middleware/type.h"
 #include "config/protection/guards.h"
 #include "config/users.h"
-
-#include <fnmatch.h>
 
 /* --- middleware --- */
 
@@ -73,25 +69,10 @@ static const char *ignored_middleware(struct search *s, struct way router, struc
 	return list;
 }
 
-/* Only the reason tells, because a closed router has lost its middleware. */
-static bool is_closed_by_middleware(const struct config_route *router)
-{
-	static const char *const reasons[] = {
-		"*: traefik.http.routers.*.middlewares[:[]*",	    /* unsupported or undefined */
-		"routers*.then.middleware*",			    /* not in the file */
-		(CONFIG_DISCOVERED_PREFIX "*.????????????????: *"), /* invalid; see label_of() */
-	};
-
-	for (size_t i = 0; router->closed && i < sizeof(reasons) / sizeof(*reasons); i++)
-		if (fnmatch(reasons[i], router->closed, FNM_CASEFOLD) == 0)
-			return true;
-	return false;
-}
-
 /* Middleware that did not load cannot be compared, so any login or allow list stands in for it. */
 static bool drops_unknown_guard(struct way router, struct way site)
 {
-	return is_closed_by_middleware(router.route) && !doors_has_login(site) &&
+	return router.route->closed_by == CLOSED_BY_MIDDLEWARE && !doors_has_login(site) &&
 	       !doors_has_allow_list(site) && !config_route_site(site.route)->is_public;
 }
 

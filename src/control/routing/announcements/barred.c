@@ -1,6 +1,5 @@
 #include "control/routing/announcements/barred.h"
 
-#include "config/discovery.h"
 #include "runtime/forwarding/away.h"
 #include "runtime/route.h"
 
@@ -32,7 +31,7 @@ static void search_own(const struct search *s)
 		const struct config_route *r = &l->routes[i];
 		struct barred b = {r->n_names > 0 ? r->names[0] : "", r->path, r->container, NULL};
 
-		if (r->is_away && r->container && !text_eq(r->closed, CONFIG_CONTAINER_STOPPED) &&
+		if (r->is_away && r->container && r->closed_by != CLOSED_BY_STOP &&
 			route_of(s, &b, false) == r && route_of(s, &b, true))
 			s->visit(s->arg, &b);
 	}

@@ -12,6 +12,8 @@
 /* How much an announcement has. A node uses the highest level that fits. */
 enum announcements_detail { ANNOUNCEMENTS_LISTENERS, ANNOUNCEMENTS_HOSTS, ANNOUNCEMENTS_ROUTES };
 
+/* Announcements carry these two reasons only as text, so they are the same in every release. */
+
 /* The reason of a host that has no fault, but some or all of whose routes leave the node out. */
 #define ANNOUNCEMENTS_ELSEWHERE "nodes lists other nodes"
 

@@ -291,6 +291,7 @@ static void scan_all(void *arg)
 
 	r->arena = a;
 	out->servers = arena_array(a, CONTAINER_SERVERS_MAX, sizeof(*out->servers));
+	out->noted_containers = arena_array(a, SCAN_NOTES_MAX + 1, sizeof(*out->noted_containers));
 	out->notes = arena_array(a, SCAN_NOTES_MAX + 1, sizeof(*out->notes));
 	collect(r, r->list);
 	container_servers_read(r);
@@ -300,9 +301,11 @@ static void scan_all(void *arg)
 	for (size_t i = 0; i < r->n; i++)
 		if (!is_oversized(&r->all[i]))
 			note_unapplied(r, &r->all[i]);
-	if (r->n_dropped_notes > 0)
+	if (r->n_dropped_notes > 0) {
+		out->noted_containers[out->n_notes] = NULL;
 		out->notes[out->n_notes++] =
 			arena_printf(a, "%u more are not shown", r->n_dropped_notes);
+	}
 	if (out->n_servers > 0)
 		qsort(out->servers, out->n_servers, sizeof(*out->servers), by_backend);
 }

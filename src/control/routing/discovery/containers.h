@@ -74,7 +74,8 @@ struct containers {
 	size_t n_servers;
 	struct containers_wait *waits;
 	size_t n_waits;
-	const char **notes; /* one line for each skipped item */
+	const char **notes;	       /* one line for each skipped item */
+	const char **noted_containers; /* by note: the name of its container, or NULL */
 	size_t n_notes;
 	struct containers_hint *hints; /* see hints.h */
 	json_t *members;	       /* the enabled containers by ID; see outages.h */

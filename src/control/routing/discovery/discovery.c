@@ -240,6 +240,7 @@ static void on_restart_timeout(evutil_socket_t fd, short what, void *arg)
 		return;
 	apply_soon(d);
 	snprintf(d->why, sizeof(d->why), "restarting");
+	d->connect_error = 0;
 	log_warning("discovery",
 		"Docker at %s is restarting; its containers are disabled until it responds",
 		d->socket);
@@ -265,6 +266,7 @@ static void disconnect(struct discovery *d, const char *why)
 			"Docker at %s: %s; keeping the last known containers and retrying",
 			d->socket, why);
 	snprintf(d->why, sizeof(d->why), "%s", why);
+	d->connect_error = 0;
 	timer_add_ms(d->timer, PAUSE_MS);
 }
 
@@ -467,6 +469,7 @@ static void on_events_connected(void *arg, int error)
 	if (error == ENOENT && !d->known && !d->why[0])
 		snprintf(d->why, sizeof(d->why), "%s", strerror(error));
 	disconnect(d, strerror(error));
+	d->connect_error = error;
 	timer_add_ms(d->timer, RECONNECT_MS);
 }
 

@@ -32,6 +32,7 @@ struct discovery {
 	/* The connection to Docker. */
 	char *socket;	     /* NULL if discovery is not configured */
 	char why[160];	     /* the last error; "" while connected */
+	int connect_error;   /* its errno if the socket could not be reached, or else 0 */
 	struct event *timer; /* for the next request */
 	struct event *relist_timer;
 	bool is_routine; /* no event has asked for the pending list */

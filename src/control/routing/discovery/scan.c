@@ -21,10 +21,12 @@ void scan_note(struct scan *r, const struct container *c, const char *fmt, ...)
 	r->last_note = arena_printf(out->arena, "%s: %s", c->name, text);
 	if (c->is_away)
 		return;
-	if (out->n_notes == SCAN_NOTES_MAX)
+	if (out->n_notes == SCAN_NOTES_MAX) {
 		r->n_dropped_notes++;
-	else
-		out->notes[out->n_notes++] = r->last_note;
+		return;
+	}
+	out->noted_containers[out->n_notes] = arena_strdup(out->arena, c->name);
+	out->notes[out->n_notes++] = r->last_note;
 }
 
 void scan_note_label(struct scan *r, const struct container *c, const char *name, struct span found,

@@ -56,8 +56,7 @@ void discovery_each_note(const struct discovery *d,
 		const char *name = json_text_of(member, "name");
 
 		for (size_t i = 0; i < d->known->n_notes; i++)
-			if (text_starts(d->known->notes[i], name) &&
-				d->known->notes[i][strlen(name)] == ':')
+			if (text_eq(d->known->noted_containers[i], name))
 				visit(arg, json_text_of(member, "affects"), d->known->notes[i]);
 	}
 }
@@ -116,7 +115,7 @@ void discovery_report_problems(
 		problems_add(list, &p, NULL, "Docker at %s: %s; %s; %s", d->socket, d->why,
 			d->config->discovery.is_unconfirmed ? UNCONFIRMED
 							    : "container changes are not applied",
-			text_eq(d->why, strerror(EACCES))
+			d->connect_error == EACCES
 				? "use a filtering socket proxy, or add the daemon's user to the "
 				  "socket's group and restart, which gives that user root access "
 				  "unless the engine is rootless"

@@ -247,7 +247,7 @@ static int serve(const struct call *call)
 		c = check_revision(c, &report);
 	/* The file's own socket is unknown, but a service normally has the default one. */
 	if (!c && report.n_errors > 0 && channel.fd < 0 && getenv("NOTIFY_SOCKET"))
-		start_failure_report(PATHS_SYSTEM_SOCKET, report.errors[0]);
+		start_failure_report(PATHS_SYSTEM_SOCKET, report.errors[0], false);
 	if (c)
 		status = daemon_run(c, &how, report.warnings, report.n_warnings);
 	else

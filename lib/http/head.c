@@ -17,6 +17,8 @@ void http_head_begin(struct http_head *h, enum http_head_kind kind)
 	h->is_irregular = h->_in_fields = h->_skipped = false;
 }
 
+const char http_too_many_headers[] = "too many headers";
+
 static enum http_head_status bad(struct http_head *h, uint16_t code, const char *why)
 {
 	h->code = code;
@@ -150,7 +152,7 @@ static inline enum http_head_status add_field(
 	struct http_field *f = &h->fields[h->n_fields];
 
 	if (h->n_fields == h->max_fields)
-		return bad(h, code_of(h, 431), "too many headers");
+		return bad(h, code_of(h, 431), http_too_many_headers);
 	f->name = part_of(bytes, name);
 	f->value = part_of(bytes, value);
 	f->id = (uint8_t)http_field_id(name);

@@ -79,4 +79,7 @@ static inline struct span http_part(struct span bytes, struct http_part part)
 /* Splits a header line without its CRLF. Returns NULL, or the error as a static string. */
 const char *http_field_line(struct span line, struct span *ret_name, struct span *ret_value);
 
+/* The `error` of a head with too many headers. Compare the pointer, not the text. */
+extern const char http_too_many_headers[];
+
 #endif

@@ -88,6 +88,7 @@ struct daemon {
 	int sandbox_error;
 	pid_t keeper; /* positive once it runs */
 	char why[512], why_no_mirror[MIRROR_WHY_MAX];
+	bool mirror_needs_restart;
 };
 
 static bool out_of_memory(struct daemon *d)
@@ -330,6 +331,7 @@ static bool make_control(struct daemon *d)
 		.ports = &d->ports,
 		.anycast_device = &d->anycast_device,
 		.why_no_mirror = d->why_no_mirror,
+		.mirror_needs_restart = d->mirror_needs_restart,
 		.sandbox_error = d->sandbox_error,
 		.program = d->call->program,
 		.handoff = is_upgrade(d) ? d->call->handoff_channel : NULL};
@@ -346,8 +348,8 @@ static bool make_control(struct daemon *d)
  * this is a second instance. */
 static void open_mirror(struct daemon *d)
 {
-	d->load->mirror = mirror_host_open(
-		d->config, is_upgrade(d) ? d->sockets.inherit : NULL, d->why_no_mirror);
+	d->load->mirror = mirror_host_open(d->config, is_upgrade(d) ? d->sockets.inherit : NULL,
+		d->why_no_mirror, &d->mirror_needs_restart);
 	if (!d->load->mirror && !is_upgrade(d) &&
 		!status_socket_is_served(d->config->status.socket))
 		mirror_host_detach(mirror_host_handle(d->config));
@@ -428,8 +430,10 @@ static bool open_sockets(struct daemon *d)
 	/* A failed upgrade costs nothing, because the old process continues. */
 	d->sockets.gaps.accepts_new = c->shared && c->shared->bytes.n > 0 && !is_upgrade(d);
 	open_mirror(d);
-	return sockets_prepare(&d->sockets, d->first, d->why, sizeof(d->why)) &&
-	       cluster_ports_open(c, d->sockets.inherit, &d->ports, d->why, sizeof(d->why)) &&
+	if (!sockets_prepare(&d->sockets, d->first, d->why, sizeof(d->why)))
+		return false;
+	d->sockets.is_port_taken = false; /* the start continues without a port of a revision */
+	return cluster_ports_open(c, d->sockets.inherit, &d->ports, d->why, sizeof(d->why)) &&
 	       anycast_device_open(
 		       &c->anycast, d->sockets.inherit, &d->anycast_device, d->why, sizeof(d->why));
 }
@@ -540,7 +544,7 @@ int daemon_run(struct config *config, const struct daemon_call *call, char *cons
 		.config = config, .call = call, .ports = CLUSTER_PORTS_NONE, .anycast_device = -1};
 	char status_socket[PATH_MAX];
 	int status = EX_OSERR;
-	bool has_started = false;
+	bool has_started = false, is_port_taken = false;
 
 	snprintf(status_socket, sizeof(status_socket), "%s", config->status.socket);
 	init_supervise_if_first();
@@ -560,12 +564,13 @@ int daemon_run(struct config *config, const struct daemon_call *call, char *cons
 		status = d.control->all.has_lost_keeper ? EX_OSERR : 0;
 	} else {
 		fprintf(stderr, "%saegislb: %s\n", log_error_mark(), d.why);
+		is_port_taken = d.sockets.is_port_taken || d.ports.error == EADDRINUSE;
 		if (is_upgrade(&d))
 			abort_upgrade(&d);
 	}
 	tear_down(&d);
 	if (!has_started) /* needs the status socket to be closed */
-		start_failure_report(status_socket, d.why);
+		start_failure_report(status_socket, d.why, is_port_taken);
 	if (status == 0 && watchdog_has_killed_keeper()) {
 		log_error("stop", WATCHDOG_CAUSE ": the latest state may not be saved");
 		status = EX_OSERR;

@@ -5,22 +5,19 @@
 #include "keeper/status_socket.h"
 #include "paths/paths.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 enum { TEXT_SIZE = 1024 };
 
-void start_failure_report(const char *socket_path, const char *why)
+void start_failure_report(const char *socket_path, const char *why, bool is_port_taken)
 {
 	char escaped[TEXT_SIZE], text[TEXT_SIZE + 64];
 
 	escape_copy(escaped, sizeof(escaped), why);
 	snprintf(text, sizeof(text), "%s%s", escaped,
-		strstr(why, strerror(EADDRINUSE)) ? "; stop that program, or bind to another port"
-						  : "");
+		is_port_taken ? "; stop that program, or bind to another port" : "");
 	notify_status(text);
 	status_socket_save_failure(socket_path, text);
 }

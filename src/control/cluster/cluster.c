@@ -466,7 +466,8 @@ bool cluster_forget(struct cluster *cl, uint64_t id)
 
 /* --- ports --- */
 
-static bool refuse_port(
+/* Explains errno, and returns it. */
+static int explain_port(
 	const struct config *c, const char *what, const char *kind, char *why, size_t why_size)
 {
 	char text[ADDR_TEXT_MAX], holder[PORT_HOLDER_MAX];
@@ -475,7 +476,7 @@ static bool refuse_port(
 	snprintf(why, why_size, "the cluster cannot use %s %s (cluster.bind): %s: %s%s", kind,
 		addr_format(&c->cluster.bind, text), what, strerror(error),
 		listener_fd_advice(&c->cluster.bind, text_eq(kind, "UDP"), error, holder));
-	return false;
+	return error;
 }
 
 bool cluster_ports_open(const struct config *c, struct inherit *inherit, struct cluster_ports *ret,
@@ -499,14 +500,18 @@ bool cluster_ports_open(const struct config *c, struct inherit *inherit, struct 
 	if (!inherit_take(inherit, name, ret->udp, CLUSTER_SOCKET_FDS)) {
 		struct gossip_addr own = cluster_addr_to(&c->cluster.bind);
 
-		if (!cluster_socket_udp(&c->cluster.bind, ret->udp, &what))
-			return refuse_port(c, what, "UDP", why, why_size);
+		if (!cluster_socket_udp(&c->cluster.bind, ret->udp, &what)) {
+			ret->error = explain_port(c, what, "UDP", why, why_size);
+			return false;
+		}
 		cluster_socket_announce(own.ip);
 	}
 	inherit_name("cluster-tcp", &c->cluster.bind, name);
 	if (!inherit_take(inherit, name, &ret->tcp, 1))
 		ret->tcp = cluster_socket_tcp(&c->cluster.bind, &what);
-	return ret->tcp >= 0 || refuse_port(c, what, "TCP", why, why_size);
+	if (ret->tcp < 0)
+		ret->error = explain_port(c, what, "TCP", why, why_size);
+	return ret->tcp >= 0;
 }
 
 void cluster_ports_close(struct cluster_ports *ports)

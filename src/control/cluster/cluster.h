@@ -36,9 +36,10 @@ struct store;
 struct cluster_ports {
 	int udp[CLUSTER_SOCKET_FDS], tcp;
 	struct seal_ring *ring;
+	int error; /* the errno of a socket that could not be opened, or 0 */
 };
 
-#define CLUSTER_PORTS_NONE ((struct cluster_ports){{-1, -1}, -1, NULL})
+#define CLUSTER_PORTS_NONE ((struct cluster_ports){{-1, -1}, -1, NULL, 0})
 
 /* Opens cluster.bind and reads cluster.keys. Reuses sockets from `inherit`, which may be NULL. */
 bool cluster_ports_open(const struct config *c, struct inherit *inherit, struct cluster_ports *ret,

@@ -19,6 +19,7 @@ struct control_setup {
 	struct cluster_ports *ports;	 /* the cluster takes ownership of the sockets */
 	int *anycast_device;		 /* anycast takes ownership and leaves -1 */
 	const char *why_no_mirror;	 /* explains a NULL load->mirror */
+	bool mirror_needs_restart;	 /* a restart is all that it takes */
 	const char *program;		 /* executed by a hot upgrade */
 	int sandbox_error;		 /* why the filter could not be installed, or 0 */
 	struct handoff_channel *handoff; /* NULL unless this process replaces another */

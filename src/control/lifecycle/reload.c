@@ -31,12 +31,11 @@ enum {
 	ORIGIN_MAX = 128,
 };
 
-static const char by_discovery[] = "by discovery";
-
 /* A reload request and its origin. */
 struct reload_cause {
 	char origin[ORIGIN_MAX]; /* for the log; "" if no reload is requested */
 	bool same_file;		 /* reuse the loaded text instead of reading the file */
+	bool is_discovery;
 };
 
 /* The input and the result of parsing the file on a background thread. */
@@ -187,8 +186,8 @@ static void apply_config(struct reload *r, struct parse_job *b)
 		return complete_revision(r, c, NULL, 0);
 	}
 	log_notice("config", "%s reloaded, requested %s: listeners %zu, backends %zu",
-		text_eq(cause->origin, by_discovery) ? "discovered services" : c->file,
-		cause->origin, c->n_listeners, c->n_backends);
+		cause->is_discovery ? "discovered services" : c->file, cause->origin,
+		c->n_listeners, c->n_backends);
 	if (!cause->same_file)
 		r->refusal[0] = '\0';
 	event_log_add(r->deps.event_log, "reloaded, requested %s", cause->origin);
@@ -350,7 +349,7 @@ static void begin_next(struct reload *r)
 /* Begins a reload now. During a reload, which may have read the file already, all requests are merged into
  * one more. */
 static void request(
-	struct reload *r, const char *origin, bool same_file, struct reload_waiter *waiter)
+	struct reload *r, const char *origin, struct reload_cause how, struct reload_waiter *waiter)
 {
 	bool busy = r->parse || r->revision;
 	struct reload_cause *cause = busy ? &r->next_cause : &r->reload_cause;
@@ -358,9 +357,9 @@ static void request(
 	if (waiter)
 		list_add_tail(busy ? &r->next : &r->waiting, &waiter->waits);
 	/* Discovery does not replace a waiting request to read the file, which includes its services too. */
-	if (!busy || !cause->origin[0] || !same_file) {
+	if (!busy || !cause->origin[0] || !how.same_file) {
+		*cause = how;
 		snprintf(cause->origin, sizeof(cause->origin), "%s", origin);
-		cause->same_file = same_file;
 	}
 	if (!busy)
 		begin(r);
@@ -368,17 +367,18 @@ static void request(
 
 void reload_request(struct reload *r, const char *origin, struct reload_waiter *waiter)
 {
-	request(r, origin, false, waiter);
+	request(r, origin, (struct reload_cause){.same_file = false}, waiter);
 }
 
 void reload_discovered(struct reload *r, struct reload_waiter *waiter)
 {
-	request(r, by_discovery, true, waiter);
+	request(r, "by discovery", (struct reload_cause){.same_file = true, .is_discovery = true},
+		waiter);
 }
 
 void reload_again(struct reload *r, const char *origin)
 {
-	request(r, origin, true, NULL);
+	request(r, origin, (struct reload_cause){.same_file = true}, NULL);
 }
 
 void reload_revision(struct reload *r, const struct reload_revision *request)

@@ -169,6 +169,7 @@ static struct evconnlistener *listen_on(
 			error.number == EADDRINUSE
 				? port_holder_except(addr, false, is_own, h, holder)
 				: listener_fd_advice(addr, false, error.number, holder));
+		h->deps->sockets->is_port_taken = error.number == EADDRINUSE;
 		return NULL;
 	}
 	stream_local(fd, &b->bound);

@@ -11,7 +11,7 @@ static bool open_shared_config(struct subsystems *s)
 	s->shared_config = shared_config_new(&(struct shared_config_deps){s->base, s->process,
 		s->event_log, s->store, s->servers, s->cluster, s->overrides, s->failures,
 		s->certificates, s->reload, s->vip, s->discovery, s->sockets, s->load,
-		s->setup.why_no_mirror});
+		s->setup.why_no_mirror, s->setup.mirror_needs_restart});
 	return s->shared_config != NULL;
 }
 

@@ -52,7 +52,7 @@ static const char *size_key(const struct http_exchange *x)
 		return "max_body";
 	if (x->status == 400)
 		return "match";
-	return text_eq(x->why, "too many headers") ? "max_headers" : "max_head";
+	return x->why == http_too_many_headers ? "max_headers" : "max_head";
 }
 
 static bool has_left_restart_queue(const struct http_exchange *x)

@@ -234,7 +234,7 @@ static void refuse_head(struct mux_stream *s)
 	else
 		http_exchange_refuse(s->x, 431, END_REQUEST_TOO_LARGE,
 			s->head.n_fields < HTTP_FIELDS_MAX ? "the request head is too large"
-							   : "too many headers");
+							   : http_too_many_headers);
 }
 
 static bool write_head(struct mux_stream *s)

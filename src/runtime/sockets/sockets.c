@@ -153,15 +153,15 @@ static const char *find_obstacle(
 }
 
 /* Replaces "Address already in use" if aegislb itself has the port, so that operators do not look
- * for another program. */
-static void explain_overlap(const struct sockets *s, const struct bind_request *at)
+ * for another program. Returns false if it has not. */
+static bool explain_overlap(const struct sockets *s, const struct bind_request *at)
 {
 	char text[ADDR_TEXT_MAX];
 	struct addr own;
 	const char *remedy = find_obstacle(s, at, &own);
 
 	if (!remedy)
-		return;
+		return false;
 	if (addr_is_any(&own))
 		snprintf(text, sizeof(text), "*:%u", own.port);
 	else
@@ -170,6 +170,7 @@ static void explain_overlap(const struct sockets *s, const struct bind_request *
 		"listener %s cannot listen on %s: aegislb itself has %s, which overlaps it; to "
 		"replace that address, %s",
 		at->listener, at->bind->text, text, remedy);
+	return true;
 }
 
 static struct socket_set *open_set(struct sockets *s, const struct bind_request *at)
@@ -178,6 +179,7 @@ static struct socket_set *open_set(struct sockets *s, const struct bind_request 
 	char name[INHERIT_NAME_MAX], holder[PORT_HOLDER_MAX];
 	struct socket_set *set = malloc(sizeof(*set) + s->n_workers * sizeof(set->fds[0]));
 
+	s->is_port_taken = false;
 	if (!set) {
 		snprintf(at->why, at->why_size, "out of memory");
 		return NULL;
@@ -191,8 +193,7 @@ static struct socket_set *open_set(struct sockets *s, const struct bind_request 
 				? port_holder_except(&set->addr, at->udp,
 					  at->udp ? is_own_udp : is_own_tcp, s, holder)
 				: listener_fd_advice(&set->addr, at->udp, error.number, holder));
-		if (error.number == EADDRINUSE)
-			explain_overlap(s, at);
+		s->is_port_taken = error.number == EADDRINUSE && !explain_overlap(s, at);
 		free(set);
 		return NULL;
 	}

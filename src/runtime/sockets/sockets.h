@@ -44,6 +44,7 @@ struct sockets {
 	struct quic_shared *quic; /* NULL until the first UDP socket */
 	struct inherit *inherit;  /* sockets from an upgrade, or NULL */
 	struct port_gaps gaps;
+	bool is_port_taken; /* the last listener or status.http failed because another program has its port */
 };
 
 /* Tests whether every client of the listener sends first, so that accept can wait for its data. */

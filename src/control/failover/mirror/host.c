@@ -44,12 +44,13 @@ static bool survives_bpf(void)
 	return pid > 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status);
 }
 
-struct mirror_table *mirror_host_open(
-	const struct config *c, struct inherit *inherit, char why[MIRROR_WHY_MAX])
+struct mirror_table *mirror_host_open(const struct config *c, struct inherit *inherit,
+	char why[MIRROR_WHY_MAX], bool *ret_needs_restart)
 {
 	int fds[MIRROR_FDS], link_fd = -1;
 
-	snprintf(why, MIRROR_WHY_MAX, "the packet path is loaded only at startup: restart aegislb");
+	*ret_needs_restart = false;
+	why[0] = '\0';
 #ifndef HAVE_MIRROR
 	snprintf(why, MIRROR_WHY_MAX, "this build has no libbpf");
 	return NULL;
@@ -58,8 +59,12 @@ struct mirror_table *mirror_host_open(
 		inherit_take(inherit, MIRROR_LINK_NAME, &link_fd, 1);
 		return mirror_table_inherit(fds, link_fd, why, MIRROR_WHY_MAX);
 	}
-	if (inherit || !mirror_is_wanted(c))
+	if (inherit || !mirror_is_wanted(c)) {
+		snprintf(why, MIRROR_WHY_MAX,
+			"the packet path is loaded only at startup: restart aegislb");
+		*ret_needs_restart = true;
 		return NULL;
+	}
 	if (survives_bpf())
 		return mirror_table_open(c->limits.mirrored_connections, why, MIRROR_WHY_MAX);
 	snprintf(why, MIRROR_WHY_MAX,

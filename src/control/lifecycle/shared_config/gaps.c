@@ -111,7 +111,6 @@ void shared_warn_of_restart(
 
 	if (mirror_is_wanted(next) && !sc->deps.load->mirror)
 		textbuf_fmt(out, "`mirror` does not take effect yet: %s%s\n", why,
-			text_ends(why, "restart aegislb")
-				? " after this apply, on one node at a time"
-				: "");
+			sc->deps.mirror_needs_restart ? " after this apply, on one node at a time"
+						      : "");
 }

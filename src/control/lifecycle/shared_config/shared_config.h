@@ -27,6 +27,7 @@ struct shared_config_deps {
 	struct sockets *sockets;
 	const struct load *load;
 	const char *why_no_mirror; /* explains a NULL load->mirror */
+	bool mirror_needs_restart; /* a restart is all that it takes */
 };
 
 /* Reads the stored history. Call before cluster_start(). */

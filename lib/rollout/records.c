@@ -2,6 +2,7 @@
 
 #include "base/bug.h"
 #include "rollout/fields.h"
+#include "rollout/warning_text.h"
 
 enum { VERSION = 1, ENTRY_LOST = 1, ENTRY_REPORTED = 2 };
 
@@ -31,10 +32,8 @@ static unsigned read_enum(struct wire_reader *r, unsigned max)
 
 uint8_t rollout_warnings_in(const char *text)
 {
-	return (strstr(text, "`mirror` does not take effect") ? ROLLOUT_WARNS_OF_MIRROR : 0) |
-	       (strstr(text, "no certificate of this listener covers")
-			       ? ROLLOUT_WARNS_OF_CERTIFICATE
-			       : 0);
+	return (strstr(text, WARNING_OF_MIRROR) ? ROLLOUT_WARNS_OF_MIRROR : 0) |
+	       (strstr(text, WARNING_OF_CERTIFICATE) ? ROLLOUT_WARNS_OF_CERTIFICATE : 0);
 }
 
 /* The commit permit goes without its name, to leave room for the reason. */

@@ -62,8 +62,7 @@ enum {
 	ROLLOUT_WARNINGS = ROLLOUT_WARNS_OF_MIRROR | ROLLOUT_WARNS_OF_CERTIFICATE,
 };
 
-/* Returns the flags of the warnings that `text` contains. It knows them by their wording, which
- * tests/e2e/shared/test_remote_warnings.py checks. */
+/* Returns the flags of the warnings that `text` contains. See rollout/warning_text.h. */
 uint8_t rollout_warnings_in(const char *text);
 
 /* Counts the parts of the running revision that do not work on a node. */

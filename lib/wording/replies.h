@@ -6,4 +6,19 @@
 /* Starts each line of the reply to `reload` that is a warning about the configuration. */
 #define REPLY_WARNING "warning: "
 
+/* Start an error. */
+#define REPLY_UNKNOWN_COMMAND "Unknown command"
+#define REPLY_NEEDS_CLUSTER "A shared configuration needs a cluster"
+
+/* Complete errors, in HAProxy's words. */
+#define REPLY_NO_SUCH_SERVER "No such server."
+#define REPLY_NO_SUCH_BACKEND "No such backend."
+#define REPLY_NO_SUCH_PROXY "No such proxy."
+#define REPLY_CANNOT_FIND_BACKEND "Can't find backend."
+#define REPLY_REQUIRE_SERVER "Require 'backend/server'."
+
+/* Start the last line of `show sess` if sessions are left out, and that of `diagnose --check`. */
+#define REPLY_INCOMPLETE "# incomplete"
+#define REPLY_FAULTS "faults: "
+
 #endif

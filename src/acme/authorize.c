@@ -3,6 +3,7 @@
 #include "acme/jose.h"
 #include "acme/pki.h"
 #include "acme/text.h"
+#include "wording/acme_errors.h"
 
 #include <string.h>
 
@@ -57,7 +58,8 @@ static const json_t *error_of(const json_t *challenge)
 static bool fail_validation(struct ca *ca, const char *name, const json_t *authorization)
 {
 	const json_t *error = error_of(find_challenge(authorization, ca->job->challenge));
-	AUTO_STRING context = text_format("%s validation of %s failed", ca->job->challenge, name);
+	AUTO_STRING context =
+		text_format("%s " ACME_ERROR_VALIDATION_FORMAT, ca->job->challenge, name);
 
 	if (error)
 		return fail_with_problem(&ca->ch->failure, FAILURE_VALIDATION, context, error);

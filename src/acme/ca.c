@@ -3,6 +3,7 @@
 #include "acme/jose.h"
 #include "acme/text.h"
 #include "base/redact.h"
+#include "wording/acme_errors.h"
 
 #include <string.h>
 
@@ -28,7 +29,7 @@ static bool check_status(struct ca *ca, const char *url, const struct http_respo
 		return true;
 	if (r->status == 429)
 		kind = FAILURE_RATE_LIMITED;
-	context = text_format("the CA responded with status %ld", r->status);
+	context = text_format(ACME_ERROR_STATUS "%ld", r->status);
 	if (failure_is_problem(r->json))
 		fail_with_problem(f, kind, context, r->json);
 	else

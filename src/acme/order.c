@@ -4,6 +4,7 @@
 #include "acme/authorize.h"
 #include "acme/pki.h"
 #include "acme/text.h"
+#include "wording/acme_errors.h"
 
 static bool check_profile(struct ca *ca)
 {
@@ -61,7 +62,7 @@ static bool expect_status(struct ca *ca, const json_t *order, const char *status
 	if (member_is(order, "status", status))
 		return true;
 	if (failure_is_problem(error))
-		return fail_with_problem(&ca->ch->failure, FAILURE_CA, "the order failed", error);
+		return fail_with_problem(&ca->ch->failure, FAILURE_CA, ACME_ERROR_ORDER, error);
 	return fail(&ca->ch->failure, FAILURE_CA, "the order is %s, expected %s",
 		member_or(order, "status", "malformed"), status);
 }

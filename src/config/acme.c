@@ -8,6 +8,7 @@
 #include "config/schema/acme_ciphers.h"
 #include "config/schema/certificates.h"
 #include "net/addr.h"
+#include "rollout/warning_text.h"
 #include "tls/certs.h"
 
 #include <openssl/x509v3.h>
@@ -283,8 +284,8 @@ static void warn_uncovered(struct plan *p, size_t index)
 
 		if (!route->is_away && !is_address(name) && !is_covered(p, name))
 			config_warning_unlisted(p->r, at ? at : listener_key(p),
-				"no certificate of this listener covers \"%s\", so clients will "
-				"see a name mismatch; %s",
+				WARNING_OF_CERTIFICATE " \"%s\", so clients will "
+						       "see a name mismatch; %s",
 				name,
 				why ? why
 				    : "add the name to tls.acme, unless a stored or imported "

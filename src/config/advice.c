@@ -9,6 +9,7 @@
 #include "config/sites/sites.h"
 #include "net/local_addr.h"
 #include "paths/paths.h"
+#include "rollout/warning_text.h"
 #include "tls/certs.h"
 
 #include <limits.h>
@@ -262,8 +263,8 @@ void config_advise_names(struct config_reader *r, const config_setting_t *s,
 		if (config_lacks_certificate(tls->certs, name) &&
 			!config_has_own_certificate(tls, name))
 			config_warning_unlisted(r, element(s, "host", i),
-				"no certificate of this listener covers \"%s\", so clients will "
-				"see a name mismatch; %s",
+				WARNING_OF_CERTIFICATE " \"%s\", so clients will "
+						       "see a name mismatch; %s",
 				name,
 				config_tls_hosts(tls, 0).n > 0 && config_is_site(r, s)
 					? "give the site certificates, or add a top-level acme "

@@ -2,6 +2,7 @@
 
 #include "ctl/client.h"
 #include "ctl/terminal.h"
+#include "wording/replies.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +11,7 @@
 /* Reads the number of faults: the first member of the JSON, or the last line of the text. */
 static int verdict_of(const char *response, bool json)
 {
-	const char *key = json ? "{\"faults\":" : "\nfaults: ", *last = NULL;
+	const char *key = json ? "{\"faults\":" : "\n" REPLY_FAULTS, *last = NULL;
 
 	for (const char *p = response; (p = strstr(p, key)); p++)
 		last = p + strlen(key);

@@ -117,18 +117,26 @@ static void suggest_host(const char *command)
 			state, backend);
 }
 
+static bool is_about_unknown_name(const char *answer)
+{
+	static const char *const errors[] = {REPLY_NO_SUCH_SERVER, REPLY_NO_SUCH_BACKEND,
+		REPLY_NO_SUCH_PROXY, REPLY_CANNOT_FIND_BACKEND, REPLY_REQUIRE_SERVER};
+
+	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
+		if (text_starts(answer, errors[i]))
+			return true;
+	return false;
+}
+
 /* Prints the daemon's error, with a suggestion for a near miss. Returns the exit status. */
 static int refused(const char *socket, const char *command, const char *answer)
 {
-	static const char unknown_names[] = "No such server.\nNo such backend.\nNo such proxy.\n"
-					    "Can't find backend.\nRequire 'backend/server'.\n";
-
-	if (strncmp(answer, "Unknown command", strlen("Unknown command")) == 0) {
+	if (text_starts(answer, REPLY_UNKNOWN_COMMAND)) {
 		help_unknown(command);
 		return EX_USAGE;
 	}
 	fprintf(stderr, "aegisctl: %s", answer);
-	if (strstr(unknown_names, answer)) {
+	if (is_about_unknown_name(answer)) {
 		suggest_name(socket, command);
 		suggest_host(command);
 	}
@@ -166,7 +174,7 @@ static int pass_on(const char *socket, const char *command)
 	if (wraps && status == CLIENT_OK)
 		terminal_print(text);
 	if (may_have_note && status == CLIENT_OK) {
-		char *note = strstr(text, "\n# incomplete"); /* must not spoil the JSON */
+		char *note = strstr(text, "\n" REPLY_INCOMPLETE); /* must not spoil the JSON */
 
 		fwrite(text, 1, note ? (size_t)(note + 1 - text) : strlen(text), stdout);
 		if (note)

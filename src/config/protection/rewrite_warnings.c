@@ -3,6 +3,7 @@
 #include "config/protection/rewrites.h"
 
 #include "config/reader/keys.h"
+#include "wording/check_output.h"
 
 /* The guards of a host are listed under OWN, and under BELOW for each less specific host. */
 #define OWN "own"
@@ -147,7 +148,8 @@ static void report(struct search *s, const config_setting_t *routes, uint16_t op
 	s->refused = entry;
 	if (open < l->n_routes - l->n_discovered)
 		config_warning_unlisted(s->reader, config_element(routes, open),
-			"rewrites the path, so requests that would bypass the protection of the "
+			CHECK_OUTPUT_REWRITE_REFUSED
+			" that would bypass the protection of the "
 			"route at line %d get 403; to serve them, add a route with the same "
 			"protection for the path before the rewrite",
 			guard->line);

@@ -3,6 +3,7 @@
 #include "control/backends/servers/servers.h"
 #include "control/core/subsystems.h"
 #include "log/log.h"
+#include "wording/replies.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -102,11 +103,12 @@ static void unknown(struct command *cmd)
 		close = words_in_common(at.def, cmd->args) > 0;
 	if (close) {
 		command_reply(cmd, SEVERITY_ERROR,
-			"Unknown command, but maybe one of the following ones is a better match:");
+			REPLY_UNKNOWN_COMMAND
+			", but maybe one of the following ones is a better match:");
 		list_matching(cmd, cmd->args);
 	} else {
 		command_reply(cmd, SEVERITY_ERROR,
-			"Unknown command. Please enter one of the following commands only:");
+			REPLY_UNKNOWN_COMMAND ". Please enter one of the following commands only:");
 		list_matching(cmd, all);
 	}
 }

@@ -3,6 +3,7 @@
 #include "ctl/import/verify.h"
 
 #include "ctl/checker.h"
+#include "wording/check_output.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -43,7 +44,7 @@ static size_t report_errors(struct import *im, FILE *messages)
 		char *text = strstr(line, INPUT), *relative;
 
 		line[strcspn(line, "\n")] = '\0';
-		if (text && strstr(text, "rewrites the path, so requests"))
+		if (text && strstr(text, CHECK_OUTPUT_REWRITE_REFUSED))
 			report_rewrite(im, strchr(text, ' ') + 1);
 		if (strstr(line, ": warning: ") || !text || !(text = strchr(text, ' ')))
 			continue;

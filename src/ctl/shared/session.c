@@ -10,6 +10,7 @@
 #include "rollout/loss_text.h"
 #include "rollout/reason.h"
 #include "rollout/records.h"
+#include "wording/replies.h"
 
 #include <jansson.h>
 #include <sodium.h>
@@ -40,9 +41,9 @@ static const char *explained(const char *response)
 {
 	char file[PATH_MAX], name[REVISION_NAME_SIZE];
 
-	if (text_starts(response, "Unknown command"))
+	if (text_starts(response, REPLY_UNKNOWN_COMMAND))
 		return "the running daemon is older than aegisctl; upgrade it\n";
-	if (text_starts(response, "A shared configuration needs a cluster") &&
+	if (text_starts(response, REPLY_NEEDS_CLUSTER) &&
 		own_file_shared_name(own_file_default(PATHS_CLUSTER_DIR, file), name))
 		return "the running daemon is in no cluster yet; restart it: systemctl restart "
 		       "aegislb\n";

@@ -6,6 +6,7 @@
 #include "control/backends/servers/resolved.h"
 #include "control/core/workers/workers.h"
 #include "control/lifecycle/state/state.h"
+#include "wording/replies.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -19,7 +20,7 @@ static struct server *server_in(struct command *cmd, unsigned at)
 	char name[256];
 
 	if (!slash) {
-		command_error(cmd, "Require 'backend/server'.");
+		command_error(cmd, REPLY_REQUIRE_SERVER);
 		return NULL;
 	}
 	if ((size_t)(slash - word) < sizeof(name)) {
@@ -34,7 +35,7 @@ static struct server *server_in(struct command *cmd, unsigned at)
 			"command on %s.",
 			b->conf->elsewhere->nodes[0]);
 	else if (!s)
-		command_error(cmd, b ? "No such server." : "No such backend.");
+		command_error(cmd, b ? REPLY_NO_SUCH_SERVER : REPLY_NO_SUCH_BACKEND);
 	return s;
 }
 
@@ -219,11 +220,11 @@ static void run_add(struct command *cmd)
 	const char *slash = strchr(cmd->args[2], '/');
 
 	if (!slash)
-		return command_error(cmd, "Require 'backend/server'.");
+		return command_error(cmd, REPLY_REQUIRE_SERVER);
 	snprintf(name, sizeof(name), "%.*s", (int)(slash - cmd->args[2]), cmd->args[2]);
 	b = servers_find_backend(cmd->deps->servers, name);
 	if (!b)
-		return command_error(cmd, "No such backend.");
+		return command_error(cmd, REPLY_NO_SUCH_BACKEND);
 	if (!server_args_new(slash + 1, &cmd->args[3], &conf, wrong, sizeof(wrong)))
 		return command_error(cmd, "%s", wrong);
 	error = overrides_add_server(cmd->deps->overrides, b, &conf, &by);

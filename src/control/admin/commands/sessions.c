@@ -7,6 +7,7 @@
 #include "control/core/workers/query.h"
 #include "control/core/workers/workers.h"
 #include "log/log.h"
+#include "wording/replies.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -155,8 +156,8 @@ static void write_end(struct command *cmd, const struct sessions_dump *d)
 		command_json_end(cmd);
 	if (some_are_left_out(d))
 		textbuf_fmt(cmd->out,
-			"# incomplete: at most %u sessions per worker, %zu workers did not "
-			"respond\n",
+			REPLY_INCOMPLETE ": at most %u sessions per worker, %zu workers did not "
+					 "respond\n",
 			d->max, worker_query_missing(d->worker_query));
 }
 
@@ -314,7 +315,7 @@ bool command_is_proxy(const struct command *cmd, const char *name)
 static void run_errors(struct command *cmd)
 {
 	if (cmd->args[2][0] && !command_is_proxy(cmd, cmd->args[2]))
-		return command_error(cmd, "No such proxy.");
+		return command_error(cmd, REPLY_NO_SUCH_PROXY);
 	ask_workers(cmd, WORKER_LIST_ERRORS, ERRORS_LISTED, errors_more);
 }
 

@@ -7,6 +7,7 @@
 #include "control/core/process.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/stats/sampler.h"
+#include "wording/replies.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -147,7 +148,7 @@ static void run_servers_state(struct command *cmd)
 	struct state_dump *d;
 
 	if (cmd->args[3][0] && !b)
-		return command_error(cmd, "Can't find backend.");
+		return command_error(cmd, REPLY_CANNOT_FIND_BACKEND);
 	d = calloc(1, sizeof(*d));
 	if (!d)
 		return command_error(cmd, "Out of memory.");

@@ -5,6 +5,7 @@
 #include "control/monitoring/stats/sampler.h"
 #include "control/monitoring/stats/status.h"
 #include "control/monitoring/stats/table.h"
+#include "wording/replies.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -91,7 +92,7 @@ static void run_stat(struct command *cmd)
 	cmd->state = d;
 	cmd->state_free = free;
 	if (!parse_filter(cmd, domain ? 4 : 2, d))
-		return command_error(cmd, "No such proxy.");
+		return command_error(cmd, REPLY_NO_SUCH_PROXY);
 	if (cmd->json || has_word(cmd, 2, "json"))
 		d->table.format = STAT_JSON;
 	else if (has_word(cmd, 2, "typed"))

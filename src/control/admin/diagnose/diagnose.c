@@ -20,6 +20,7 @@
 #include "explain/forwarding.h"
 #include "log/log.h"
 #include "runtime/local_hosts.h"
+#include "wording/replies.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -43,7 +44,7 @@ static void diagnosis_free(void *state)
 /* aegisctl takes its exit status from this line. */
 static void write_verdict(struct command *cmd, long faults)
 {
-	textbuf_fmt(cmd->out, "faults: %ld\n", faults);
+	textbuf_fmt(cmd->out, REPLY_FAULTS "%ld\n", faults);
 	if (cmd->json)
 		command_json(cmd, json_pack("{s:I,s:o}", "faults", (json_int_t)faults, "report",
 					  command_take_report(cmd)));

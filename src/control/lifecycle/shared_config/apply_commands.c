@@ -8,6 +8,7 @@
 #include "control/core/subsystems.h"
 #include "control/failover/vip/vip.h"
 #include "rollout/loss_text.h"
+#include "wording/replies.h"
 
 #include <inttypes.h>
 #include <sodium.h>
@@ -63,8 +64,9 @@ static json_t *id_json(const uint8_t *id)
 static struct shared_config *shared_config_of(struct command *cmd)
 {
 	if (!cmd->deps->shared_config)
-		command_error(cmd, "A shared configuration needs a cluster; run \"aegisctl cluster "
-				   "init --vip ADDRESS/BITS --shared web\", and restart aegislb.");
+		command_error(cmd, REPLY_NEEDS_CLUSTER
+			"; run \"aegisctl cluster "
+			"init --vip ADDRESS/BITS --shared web\", and restart aegislb.");
 	return cmd->deps->shared_config;
 }
 

@@ -5,6 +5,7 @@
 #include "config/advice.h"
 #include "control/failover/mirror/host.h"
 #include "control/security/certs/certificates.h"
+#include "rollout/warning_text.h"
 #include "runtime/load_counters.h"
 #include "runtime/sockets/sockets.h"
 #include "tls/cert.h"
@@ -110,7 +111,7 @@ void shared_warn_of_restart(
 	const char *why = sc->deps.why_no_mirror;
 
 	if (mirror_is_wanted(next) && !sc->deps.load->mirror)
-		textbuf_fmt(out, "`mirror` does not take effect yet: %s%s\n", why,
+		textbuf_fmt(out, WARNING_OF_MIRROR " yet: %s%s\n", why,
 			sc->deps.mirror_needs_restart ? " after this apply, on one node at a time"
 						      : "");
 }

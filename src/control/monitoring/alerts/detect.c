@@ -9,6 +9,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+/* A subject identifies its alert on all nodes, so this is the same in every release. */
+#define BEFORE_NODE " on "
+
 enum {
 	KIND_MAX = 100,	 /* faults of one kind that get their own alert */
 	URGENT_MS = 5000 /* the delay for faults of the cluster, unless down_for is shorter */
@@ -78,14 +81,14 @@ static const char *with_node(
 	b = servers_find_backend(a->deps.servers, buf);
 	/* A container in a crash loop keeps one subject, whether or not it is running. */
 	if (b && !subject[slash] && backend_has_restart_wait(b) && is_local_service(a, b) &&
-		snprintf(buf, NOTICE_SUBJECT_SIZE, "%s on %s", subject, this_node(a)) <
+		snprintf(buf, NOTICE_SUBJECT_SIZE, "%s" BEFORE_NODE "%s", subject, this_node(a)) <
 			NOTICE_SUBJECT_SIZE)
 		return buf;
 	for (size_t i = 0; b && i < b->n_servers; i++)
 		if ((!subject[slash] || strcmp(b->servers[i]->name, subject + slash + 1) == 0) &&
 			server_home(a->deps.process->config, b->servers[i]) &&
-			snprintf(buf, NOTICE_SUBJECT_SIZE, "%s on %s", subject, this_node(a)) <
-				NOTICE_SUBJECT_SIZE)
+			snprintf(buf, NOTICE_SUBJECT_SIZE, "%s" BEFORE_NODE "%s", subject,
+				this_node(a)) < NOTICE_SUBJECT_SIZE)
 			return buf;
 	return subject;
 }
@@ -94,8 +97,8 @@ static const char *with_node(
 static char *without_node(
 	const struct alerts *a, const char *subject, char buf[NOTICE_SUBJECT_SIZE])
 {
-	const char *on = strstr(subject, " on ");
-	bool is_own = on && strcmp(on + strlen(" on "), this_node(a)) == 0;
+	const char *on = strstr(subject, BEFORE_NODE);
+	bool is_own = on && strcmp(on + strlen(BEFORE_NODE), this_node(a)) == 0;
 
 	snprintf(buf, NOTICE_SUBJECT_SIZE, "%.*s", is_own ? (int)(on - subject) : INT_MAX, subject);
 	return buf;

@@ -5,6 +5,7 @@
 
 #include "config/advice.h"
 #include "net/local_addr.h"
+#include "wording/acme_errors.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -18,7 +19,7 @@ struct rule {
 
 /* These errors can end a validation or any other step. */
 static const struct rule general_rules[] = {
-	{{ACME_ADVICE_CA_FAULT, "the CA responded with status 5", "networking error looking up",
+	{{ACME_ADVICE_CA_FAULT, (ACME_ERROR_STATUS "5"), "networking error looking up",
 		 "server failure at resolver"},
 		"the fault is at the CA, and the order is retried automatically: if it persists, "
 		"see the CA's status page"},
@@ -129,7 +130,7 @@ static const char *validation_detail(const struct acme_status *s, const char **r
 	char prefix[HOSTNAME_SIZE + 32];
 
 	for (size_t i = 0; i < s->n_names; i++) {
-		snprintf(prefix, sizeof(prefix), "validation of %s failed: ", s->names[i]);
+		snprintf(prefix, sizeof(prefix), ACME_ERROR_VALIDATION_FORMAT ": ", s->names[i]);
 		*ret_name = s->names[i];
 		if (strstr(s->error, prefix))
 			return strstr(s->error, prefix) + strlen(prefix);
@@ -236,7 +237,7 @@ static bool advise_on_private_name(const struct acme_status *s, char ret[ACME_AD
 
 bool acme_advise(const struct config *c, const struct acme_status *s, char ret[ACME_ADVICE_SIZE])
 {
-	static const char *const from_ca[] = {"the CA responded with", "the order failed: ", NULL};
+	static const char *const from_ca[] = {ACME_ERROR_STATUS, ACME_ERROR_ORDER ": ", NULL};
 	const char *name = NULL, *detail = validation_detail(s, &name);
 
 	if (!detail && !mentions(s->error, from_ca))

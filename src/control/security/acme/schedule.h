@@ -11,6 +11,7 @@
 
 enum { SCHEDULE_ERROR_SIZE = 1024 };
 
+/* This error is stored and sent to other nodes only as text, so it is the same in every release. */
 #define SCHEDULE_INTERRUPTED "the order was interrupted: its node stopped or became unreachable"
 
 struct schedule {

@@ -1,0 +1,7 @@
+/* The words of `aegislb -c` that `aegisctl import` looks for when it checks its result. */
+#ifndef WORDING_CHECK_OUTPUT_H
+#define WORDING_CHECK_OUTPUT_H
+
+#define CHECK_OUTPUT_REWRITE_REFUSED "rewrites the path, so requests"
+
+#endif

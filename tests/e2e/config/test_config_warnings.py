@@ -191,7 +191,7 @@ def test_redirect_into_its_own_path(tmp_path, routes, advice):
     assert advice in text and "redirect loop" in text if advice else "conf:" not in text, text
 
 
-@pytest.mark.parametrize("site, line", [
+@pytest.mark.parametrize("keys, line", [
     ('host = "a.test"; SERVERS tls = false;', 'host = "http://a.test";'),
     ('host = ["a.test", "b.test"]; SERVERS tls = "off";', 'host = ["http://a.test", "http://b.test"];'),
     ('host = "a.test"; SERVERS tls = true; paths = ({ path = "/a"; SERVERS tls = false; });', None),
@@ -199,8 +199,8 @@ def test_redirect_into_its_own_path(tmp_path, routes, advice):
     ('host = "a.test"; redirect = "/app/";', 'paths = ( { path = "/"; exact = true; redirect = "/app/"; } );'),
     ('host = "a.test"; SERVERS paths = ( { path = "/"; exact = true; redirect = "/app/"; } );', None),
 ])
-def test_warnings_about_a_site(tmp_path, site, line):
-    site = site.replace("SERVERS", 'servers = ["127.0.0.1:9000"];')
+def test_warnings_about_a_site(tmp_path, keys, line):
+    keys = keys.replace("SERVERS", 'servers = ["127.0.0.1:9000"];')
     acme = 'acme = { agree_tos = true; directory = "https://127.0.0.1:1/"; };'
-    text = warnings(tmp_path, top=f"sites = ({{ {site} }}); {acme}")
+    text = warnings(tmp_path, top=f"sites = ({{ {keys} }}); {acme}")
     assert line in text if line else "conf:" not in text, text

@@ -1,7 +1,7 @@
 #include "config/advice.h"
 
 #include "base/textfile.h"
-#include "config/advice/internal.h"
+#include "config/advice/parts.h"
 #include "config/reader/keys.h"
 #include "config/reader/tree.h"
 #include "config/schema/certificates.h"

@@ -1,5 +1,5 @@
 /* Warns about nginx's `allow NETWORK; deny all;`. There the first matching rule wins, and here `deny` does. */
-#include "config/advice/internal.h"
+#include "config/advice/parts.h"
 
 #include <sys/socket.h>
 

@@ -1,5 +1,5 @@
 /* Warns about placeholders in a header that would be sent as they are. */
-#include "config/advice/internal.h"
+#include "config/advice/parts.h"
 
 #include "base/redact.h"
 #include "config/forms/headers.h"

@@ -1,5 +1,5 @@
 /* Warns about keys that mix up HTTPS and plain HTTP toward the visitors. */
-#include "config/advice/internal.h"
+#include "config/advice/parts.h"
 
 #include "config/sites/sites.h"
 

@@ -1,5 +1,5 @@
 /* Warns about redirect loops. */
-#include "config/advice/internal.h"
+#include "config/advice/parts.h"
 
 #include "config/middleware/settings.h"
 #include "config/schema/hosts.h"

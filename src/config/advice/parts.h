@@ -1,6 +1,6 @@
 /* The parts of config/advice.h that have files of their own. `s` is the setting that a struct was read from. */
-#ifndef CONFIG_ADVICE_INTERNAL_H
-#define CONFIG_ADVICE_INTERNAL_H
+#ifndef CONFIG_ADVICE_PARTS_H
+#define CONFIG_ADVICE_PARTS_H
 
 #include "config/config.h"
 #include "config/reader/keys.h"

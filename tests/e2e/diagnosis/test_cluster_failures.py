@@ -142,7 +142,7 @@ def test_the_redirect_on_port_80_does_not_end_a_503(labs):
     for member in lab.members:
         report = report_with(member, A, "got 503", option="")
         print(report)
-        assert "works now" not in report
+        assert "works now" not in report and "2 of 2 nodes with a route cannot serve the name" in report
         assert "faults: 0" not in member.ask(f"diagnose --check {A}")
 
     for node in lab.nodes:

@@ -226,6 +226,8 @@ struct announcements_verdict announcements_explain(
 	const struct announcements *s, const char *name, struct textbuf *out)
 {
 	struct announcements_verdict verdict = {0};
+	unsigned serving_plain = 0;
+	bool fails_with_tls = false;
 
 	for (size_t i = 0; cluster_enabled(s->deps.cluster) && i < cluster_members(s->deps.cluster);
 		i++) {
@@ -246,10 +248,18 @@ struct announcements_verdict announcements_explain(
 			}
 			if (!row.host.pattern || !row.host.pattern[0] || only_forwards(&row.host))
 				continue;
-			++*(cluster_is_live(m) && can_serve(&row.host) ? &verdict.serving
-								       : &verdict.failing);
+			if (cluster_is_live(m) && can_serve(&row.host)) {
+				verdict.serving++;
+				serving_plain += !announcements_terminates(&l);
+			} else {
+				verdict.failing++;
+				fails_with_tls |= announcements_terminates(&l);
+			}
 			verdict.failing_here += m->self && !can_serve(&row.host);
 		}
 	}
+	/* Port 80 usually only redirects, and is no substitute for an HTTPS listener that fails. */
+	if (fails_with_tls)
+		verdict.serving -= serving_plain;
 	return verdict;
 }

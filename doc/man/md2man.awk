@@ -74,7 +74,7 @@ in_block { print escape($0); next }
 /^## / { print_heading(".SH", toupper(substr($0, 4))); next }
 /^### / { print_heading(".SS", substr($0, 5)); next }
 /^- Type: / { print_text(substr($0, 3)); next }
-/^- (Default|Example): / { print ".br"; print_text(substr($0, 3)); next }
+/^- (Default|Example|Also in): / { print ".br"; print_text(substr($0, 3)); next }
 /^- / { print ".IP \\(bu 2"; print_text(substr($0, 3)); next }
 /^\|/ {
 	if (++table_row > 2) {

@@ -1,0 +1,161 @@
+#include "keydoc/synonyms.h"
+
+#include "base/span.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#define ROUTE "listeners.routes."
+#define CERTIFICATES "listeners.tls.certificates"
+#define CERTIFICATE_NAMES                                                                          \
+	" certs cert crt certfile certificatefile keyfile privatekey privkey sslcertificate "      \
+	"sslcertificatekey "
+#define NO_FILES "; put a web server behind it: see doc/migration.md#static-files"
+
+const struct keydoc_synonym keydoc_synonyms[] = {
+	/* Sites and routes */
+	{"routes", " hosts hostname domain domains servername rule acl ", ROUTE "host", NULL},
+	{"routes", " name ", NULL, "remove it, because a site or route is named after its host"},
+	{"routes",
+		" proxypass reverseproxy proxy upstream upstreams server target targets to url "
+		"address backends service loadbalancer grpcpass ",
+		ROUTE "servers", NULL},
+	{"routes", " port ", ROUTE "servers",
+		"that takes the application's port, and `aegisctl help sites` shows how to listen "
+		"on "
+		"another one"},
+	{"routes", " mode ", "listeners", "a site always serves HTTP"},
+	{"routes", " usebackend ", ROUTE "backend", NULL},
+	{"routes", " location locations handle handlepath route routes ", ROUTE "paths", NULL},
+	{"routes", " pathprefix prefix ", ROUTE "path", NULL},
+	{"routes", " redir redirectto return ", ROUTE "redirect", NULL},
+	{"routes", " password user username users htpasswd login ", ROUTE "auth", NULL},
+	{"routes", " timeout ", ROUTE "timeouts", NULL},
+	{"routes", " interval checkinterval ", "backends.health.interval", NULL},
+	{"routes", " weight weights ", "backends.servers.weight", NULL},
+	{"routes", " backup fallback ", "backends.servers.backup", NULL},
+	{"routes", " status code ", ROUTE "respond.status", NULL},
+	{"routes", " minversion ", "listeners.tls.min_version", NULL},
+	{"routes", " alpn ", "listeners.tls.alpn", NULL},
+	{"routes", " maintenance ", NULL, "remove it, and run `aegisctl maint HOST` instead"},
+	{"routes", " certificate key " CERTIFICATE_NAMES, CERTIFICATES ".key", NULL},
+	{"routes", " ssl https forcehttps forcessl sslredirect redirecthttps httpsredirect ", NULL,
+		"remove it, because a site has HTTPS and a redirect to it, unless its host starts "
+		"with "
+		"http://"},
+	{"routes",
+		" root alias documentroot docroot webroot fileserver tryfiles index autoindex "
+		"static staticfiles spa dir files directory ",
+		NULL, "aegislb serves no files" NO_FILES},
+	{"routes", " phpfastcgi fastcgipass fastcgi ", NULL, "aegislb has no FastCGI" NO_FILES},
+
+	/* Other groups */
+	{"", " frontend frontends entrypoints listen ", "listeners", NULL},
+	{"", " upstream upstreams services ", "backends", NULL},
+	{"", " site server routers hosts domains http vhosts ", "sites", NULL},
+	{"", " tls ", "listeners.tls.min_version",
+		"certificate files go in a site's \"certificates\""},
+	{"", " docker providers ", "discovery.docker", NULL},
+	{"", " metrics prometheus stats dashboard api admin ", "status.http", NULL},
+	{"listeners", " listen address port ", "listeners.bind", NULL},
+	{"listeners", " backend ", "listeners.servers",
+		"a named backend goes in the \"backend\" of a route, or without HTTP in "
+		"\"default_backend\""},
+	{"backends", " ssl ", "backends.tls", NULL},
+	{"servers", " url host ip port ", "backends.servers.address", NULL},
+	{"servers", " maxconn maxconns ", "backends.servers.max_connections", NULL},
+	{"servers", " tls ssl ", "backends.tls", NULL},
+	{"tls", " certificate key " CERTIFICATE_NAMES, CERTIFICATES ".key", NULL},
+	{"tls", " cert crt certfile ", "backends.tls.certificate", NULL},
+	{"tls", " keyfile ", "backends.tls.key", NULL},
+	{"tls", " insecure insecureskipverify skipverify tlsinsecureskipverify ",
+		"backends.tls.verify", NULL},
+	{"tls", " internal selfsigned ", NULL,
+		"for certificates from the internal CA, remove this group and write acme = { "
+		"directory = \"internal\"; }; at the top level"},
+	{"certificates", CERTIFICATE_NAMES, CERTIFICATES ".key", NULL},
+	{"certificates", " chain ca cabundle bundle intermediate intermediates fullchain ", NULL,
+		"append the intermediate certificates to the certificate's file"},
+	{"auth", " username password ", ROUTE "auth.entries",
+		"`htpasswd -nB NAME` prints an entry"},
+	{"auth", " file htpasswd usersfile ", ROUTE "auth.users", NULL},
+	{"headers", " request requestheaders customrequestheaders up ", ROUTE "headers.request_set",
+		NULL},
+	{"headers", " response responseheaders customresponseheaders down set add ",
+		ROUTE "headers.response_set", NULL},
+	{"headers", " remove delete hide ", ROUTE "headers.response_remove", NULL},
+	{"health", " uri url ", "backends.health.path", NULL},
+	{"rate_limit", " rate average limit ", ROUTE "rate_limit.requests", NULL},
+	{"rate_limit", " period window ", ROUTE "rate_limit.per", NULL},
+	{"timeouts", " read server ", ROUTE "timeouts.response", NULL},
+	{"log", " file path output ", "log.access",
+		"that is for requests, and \"target\" for events"},
+	{"cluster", " tlskeys ", "cluster.tls_keys", NULL},
+
+	/* Everywhere */
+	{NULL, " certresolver certificatesresolvers letsencrypt email ", "acme", NULL},
+	{NULL, " mailers ", "alerts", "it cannot send email"},
+	{NULL, " accesslog ", "log.access", NULL},
+	{NULL, " errorlog ", "log.target", NULL},
+	{NULL, " resolver resolvers ", "dns.nameservers", NULL},
+	{NULL, " maxconn workerconnections ", "limits.connections", NULL},
+	{NULL, " nbthread workerprocesses ", "workers", NULL},
+	{NULL, " vrrpinstance virtualipaddress ", "cluster.vips", NULL},
+	{NULL, " listen ", "listeners.bind", NULL},
+	{NULL, " http3 ", "listeners.quic", NULL},
+	{NULL, " setrealipfrom trustedips realip ", "listeners.trusted_proxies", NULL},
+	{NULL, " clientauth sslclientcertificate mtls ", "listeners.tls.client_ca", NULL},
+	{NULL, " sslprotocols ", "listeners.tls.min_version", NULL},
+	{NULL, " ssl certificate cert crt certfile sslcertificate ", CERTIFICATES, NULL},
+	{NULL, " middlewares ", ROUTE "middleware", NULL},
+	{NULL, " basicauth authbasic authbasicuserfile ", ROUTE "auth", NULL},
+	{NULL, " authrequest ", ROUTE "forward_auth", NULL},
+	{NULL, " ipallowlist ipwhitelist allowlist whitelist allowips ", ROUTE "allow", NULL},
+	{NULL, " denylist blacklist blocklist block ", ROUTE "deny", NULL},
+	{NULL, " limitreq ", ROUTE "rate_limit", NULL},
+	{NULL, " clientmaxbodysize maxbodysize requestbody ", ROUTE "max_body", NULL},
+	{NULL, " gzip encode compression ", ROUTE "compress", NULL},
+	{NULL, " stripprefix ", ROUTE "rewrite.strip_prefix", NULL},
+	{NULL, " addheader header headerdown responseheaders ", ROUTE "headers.response_set", NULL},
+	{NULL, " proxysetheader headerup requestheader requestheaders ",
+		ROUTE "headers.request_set", NULL},
+	{NULL, " proxyhideheader ", ROUTE "headers.response_remove", NULL},
+	{NULL, " errors handleerrors ", ROUTE "error_pages", NULL},
+	{NULL, " proxyreadtimeout readtimeout ", ROUTE "timeouts.response", NULL},
+	{NULL, " check httpchk healthcheck healthchecks healthuri healthpath ", "backends.health",
+		NULL},
+	{NULL, " inter healthinterval ", "backends.health.interval", NULL},
+	{NULL, " lbpolicy algorithm leastconn iphash ", ROUTE "balance", NULL},
+	{NULL, " sendproxy sendproxyv2 ", "backends.proxy_protocol", NULL},
+	{NULL, " httpreuse ", "backends.reuse", NULL},
+	{NULL, " insecureskipverify proxysslverify ", "backends.tls.verify", NULL},
+	{NULL, " forwardfor ", NULL, "remove it, because X-Forwarded-For is sent by default"},
+	{NULL, " websocket websockets ", NULL, "remove it, because WebSockets work by default"},
+	{NULL, " http2 ", NULL, "remove it, because HTTP/2 is on by default"},
+	{0},
+};
+
+static const char *scope_of(const struct keydoc *group)
+{
+	const char *name = group ? keydoc_name(group) : "";
+
+	return text_eq(name, "sites") || text_eq(name, "paths") ? "routes" : name;
+}
+
+const struct keydoc_synonym *keydoc_next_synonym(
+	const struct keydoc_synonym *after, const struct keydoc *group, const char *name)
+{
+	char word[64] = " ";
+	size_t n = 1;
+
+	for (; *name && n < sizeof(word) - 2; name++)
+		if (*name != '-' && *name != '_')
+			word[n++] = (char)tolower((unsigned char)*name);
+	word[n] = ' ';
+	for (const struct keydoc_synonym *row = after ? after + 1 : keydoc_synonyms;
+		n > 1 && row->names; row++)
+		if ((!row->scope || text_eq(row->scope, scope_of(group))) &&
+			strstr(row->names, word))
+			return row;
+	return NULL;
+}

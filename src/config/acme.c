@@ -7,6 +7,7 @@
 #include "config/schema/acme.h"
 #include "config/schema/acme_ciphers.h"
 #include "config/schema/certificates.h"
+#include "keydoc/keydoc.h"
 #include "net/addr.h"
 #include "rollout/warning_text.h"
 #include "tls/certs.h"
@@ -350,11 +351,9 @@ void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 		if (!p.listener->tls || !config_acme_is_on(&p.listener->tls->acme)) {
 			warn_unused_routes(&p);
 		} else if (!c->acme.directory) {
-			config_error(r, listener_key(&p),
-				"needs a top-level group such as acme = { email = "
-				"\"ops@example.org\"; agree_tos = true; }; or, without a public "
-				"name, "
-				"acme = { directory = \"internal\"; };");
+			config_error_as(r, CONFIG_UNDEFINED, listener_key(&p),
+				keydoc_find("acme")->example,
+				"needs the top-level group \"acme\" to get certificates (without a public name, acme = { directory = \"internal\"; };)");
 		} else {
 			first = first ? first : listener_key(&p);
 			has_own |= has_own_certificates(p.listener->tls);
@@ -371,7 +370,7 @@ void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 		!text_eq(c->acme.directory, CONFIG_ACME_INTERNAL))
 		config_error(r, first,
 			"the challenge \"http-01\" needs a listener with mode = \"http\"; add one, "
-			"or change acme.challenge");
+			"or set challenge = \"tls-alpn-01\"; in acme");
 	if (c->acme.directory && !first)
 		config_warning(
 			r, config_member(root, "acme"), "is unused: no listener sets tls.acme");

@@ -9,6 +9,8 @@
 #include "config/schema/backend.h"
 #include "config/schema/listener.h"
 #include "config/shared.h"
+#include "config/sites/ports.h"
+#include "config/sites/sites.h"
 #include "tls/client.h"
 
 #include <stdio.h>
@@ -76,6 +78,9 @@ static void refuse_bound(
 {
 	char text[CONFIG_QUOTED_MAX], expected[64] = "a different address or port";
 
+	if (config_refuse_port_of_sites(r, first->setting, bound->setting, bound->addr->port) ||
+		config_refuse_port_of_sites(r, bound->setting, first->setting, bound->addr->port))
+		return;
 	if (are_both_families(bound, first))
 		snprintf(expected, sizeof(expected), "\"*:%u\" alone, which covers IPv4 and IPv6",
 			bound->addr->port);
@@ -498,6 +503,16 @@ static bool names_backend(const config_setting_t *s)
 	return found;
 }
 
+static void refuse_no_listener(struct config_reader *r, const config_setting_t *root)
+{
+	if (config_member(root, "discovery"))
+		config_error_missing_with(r, root, "listeners",
+			"listeners or sites; " SITES_FOR_CONTAINERS, SITES_EMPTY);
+	else
+		config_error_missing_with(r, root, "listeners", "listeners or sites",
+			config_example(r, root, "sites"));
+}
+
 /* Reports missing top-level keys. Such an error is printed first, so it is left out if another
  * error may be its cause. */
 static void check_required(struct config_reader *r, const config_setting_t *root)
@@ -512,8 +527,8 @@ static void check_required(struct config_reader *r, const config_setting_t *root
 		return; /* the node waits for its first revision */
 	if (!listeners && c->cluster.n_vips == 0 && !config_is_misspelt(r, root, "listeners") &&
 		!config_is_misspelt(r, root, "sites"))
-		config_error_missing(r, root, "listeners", CONFIG_LISTENERS_EXPECTED);
-	if (lacks_backends)
+		refuse_no_listener(r, root);
+	else if (lacks_backends)
 		config_error_missing(r, root, "backends", CONFIG_BACKENDS_EXPECTED);
 }
 

@@ -79,11 +79,30 @@ static const char *alias_of(const struct config *c, const char *listener)
 	return alias;
 }
 
+static void refuse_entrypoint(struct config_reader *r, const config_setting_t *s, const char *near)
+{
+	const struct config *c = r->config;
+	const char *name = near;
+
+	for (size_t i = 0; i < c->n_listeners && !name; i++)
+		if (c->listeners[i].mode == MODE_HTTP || i == c->n_listeners - 1)
+			name = c->listeners[i].name;
+	if (!name)
+		config_error_as(r, CONFIG_UNDEFINED, s, SITES_EMPTY,
+			"found %s; expected " ENTRYPOINT_EXPECTED
+			", but the file has none; " SITES_FOR_CONTAINERS,
+			config_found(r, s));
+	else
+		config_error_as(r, CONFIG_UNDEFINED, s,
+			near ? NULL : arena_printf(r->scratch, "entrypoint = \"%s\";", name),
+			"found %s; expected " ENTRYPOINT_EXPECTED "%s", config_found(r, s),
+			near ? arena_printf(r->scratch, "; did you mean \"%s\"?", near) : "");
+}
+
 static void read_entrypoint(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const char *name = config_read_text(r, s, 1024, ENTRYPOINT_EXPECTED);
 	struct nearest near = nearest_to(name ? name : "");
-	char expected[CONFIG_QUOTED_MAX + 64];
 
 	for (size_t i = 0; name && i < r->config->n_listeners; i++) {
 		const struct config_listener *l = &r->config->listeners[i];
@@ -107,10 +126,7 @@ static void read_entrypoint(struct config_reader *r, const config_setting_t *s, 
 	}
 	if (!name)
 		return;
-	snprintf(expected, sizeof(expected), ENTRYPOINT_EXPECTED "%s%s%s",
-		near.best ? "; did you mean \"" : "", near.best ? near.best : "",
-		near.best ? "\"?" : "");
-	config_error_found(r, s, expected);
+	refuse_entrypoint(r, s, near.best);
 }
 
 struct reading {
@@ -131,9 +147,8 @@ static void read_network(struct config_reader *r, const config_setting_t *s, voi
 
 static void read_default_rule(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	static const char expected[] =
-		"a rule such as \"Host(`{{ normalize .Name }}.example.com`)\" that uses only "
-		".Name, .ContainerName, index .Labels, normalize, lower and trimPrefix";
+	static const char expected[] = "a rule that uses only .Name, .ContainerName, index "
+				       ".Labels, normalize, lower and trimPrefix";
 	const char *text = config_read_text(r, s, CONFIG_DOCKER_TEXT_SIZE - 1, expected);
 
 	if (text && !traefik_default_rule(r->scratch, text,

@@ -77,7 +77,7 @@ static const struct config_word format_words[] = {
 	{0},
 };
 
-#define LOG_EXPECTED "\"stderr\", \"syslog\" or a path such as \"/var/log/aegislb.log\""
+#define LOG_EXPECTED "\"stderr\", \"syslog\" or a path"
 
 /* Returns why the path cannot be a log file, or NULL. */
 static const char *why_no_log(const char *file)
@@ -167,7 +167,7 @@ static void read_socket_mode(struct config_reader *r, const config_setting_t *s,
 	const char *text = config_setting_get_string(s);
 
 	if (!text || !config_file_mode(text, to))
-		config_error_found(r, s, "octal digits in quotes such as \"0660\"");
+		config_error_found(r, s, "octal digits in quotes");
 }
 
 static const char *show_socket_mode(const void *member, char buf[CONFIG_SHOW_MAX])
@@ -183,9 +183,9 @@ static const struct config_key status_http_keys[] = {
 		.required = true,
 		.min = 1,
 		.max = 16,
-		.expected = "a list of addresses such as [\"127.0.0.1:8081\"]",
+		.expected = "a list of addresses",
 		CONFIG_ELEMENTS(config_status, http_binds, n_http_binds)},
-	CONFIG_KEY_NETWORKS("allow", config_status, http_allow, "100.64.0.0/10"),
+	CONFIG_KEY_NETWORKS("allow", config_status, http_allow),
 	CONFIG_KEY_OWN("actions", config_status, actions, config_read_status_actions),
 	{0},
 };
@@ -206,8 +206,7 @@ static void read_status_http(struct config_reader *r, const config_setting_t *s,
 
 static const struct config_key status_keys[] = {
 	CONFIG_KEY("socket", CONFIG_PATH, config_status, socket, .max = SOCKET_NAME_MAX,
-		.applied_by = CONFIG_BY_UPGRADE,
-		.expected = "a socket path such as \"/run/aegislb/aegislb.sock\""),
+		.applied_by = CONFIG_BY_UPGRADE, .expected = "a socket path"),
 	CONFIG_KEY_OWN("socket_mode", config_status, socket_mode, read_socket_mode,
 		.applied_by = CONFIG_BY_UPGRADE, .show = show_socket_mode,
 		.print = show_socket_mode),
@@ -251,8 +250,8 @@ const struct config_key config_keys[] = {
 	CONFIG_KEY_OWN("user", config, user, read_user, .applied_by = CONFIG_BY_ROOT_UPGRADE),
 	CONFIG_KEY_OWN(
 		"group", config, group, read_group_name, .applied_by = CONFIG_BY_ROOT_UPGRADE),
-	CONFIG_KEY_PATH("state_dir", config, state_dir, "a directory such as \"/var/lib/aegislb\"",
-		.applied_by = CONFIG_BY_UPGRADE),
+	CONFIG_KEY_PATH(
+		"state_dir", config, state_dir, "a directory", .applied_by = CONFIG_BY_UPGRADE),
 	CONFIG_KEY("sandbox", CONFIG_FLAG, config, sandbox, .applied_by = CONFIG_BY_UPGRADE),
 	CONFIG_KEY_OWN("shared", config, shared, config_read_shared,
 		.applied_by = CONFIG_BY_RESTART, .show = config_show_shared),
@@ -681,7 +680,7 @@ struct config *config_load_for_start(const char *file, struct config_report *rep
 		return c;
 	/* An error in the local file is the revision's fault only if that file is valid alone. Otherwise a
 	 * misspelt backend would start a node that serves nothing. */
-	problem = config_error_in_revision(report);
+	problem = report->shared_error;
 	return load_without_revision(
 		file, problem ? problem : report->errors[0], problem != NULL, report);
 }

@@ -2,6 +2,8 @@
 
 #include "config/quic.h"
 
+#include "config/reader/placement.h"
+
 #ifdef HAVE_HTTP3
 #include <gnutls/gnutls.h>
 #else
@@ -30,7 +32,8 @@ void config_check_quic(
 			"requires mode = \"passthrough\" or \"http\"; this listener has mode = "
 			"\"tcp\"");
 	else if (l->mode == MODE_HTTP && !config_setting_get_member(s, "tls"))
-		config_error(r, quic, "requires tls on this listener, because HTTP/3 is encrypted");
+		config_error_needs(r, CONFIG_ERROR, quic, "listeners.tls",
+			"requires tls on this listener, because HTTP/3 is encrypted");
 	else if (l->mode == MODE_HTTP && !HAVE_HTTP3)
 		config_error(r, quic,
 			"this build cannot terminate HTTP/3: rebuild it with ngtcp2 1.x, nghttp3 "

@@ -254,9 +254,8 @@ void config_refuse_short_form(struct config_reader *r, const config_setting_t *s
 {
 	(void)to;
 	if (!config_setting_is_root(config_setting_parent(s)))
-		config_error(r, s, "cannot be combined with the name of a backend");
+		config_error(
+			r, s, "cannot be combined with the name of a backend; keep one of them");
 	else if (!config_setting_is_list(s))
-		config_error_found(r, s,
-			"a list such as ( { host = \"example.org\"; servers = "
-			"[\"127.0.0.1:8080\"]; } )");
+		config_error_found(r, s, "a list of groups");
 }

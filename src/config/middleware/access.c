@@ -15,7 +15,7 @@ static uint64_t digest_allow(const struct config *c, const struct config_middlew
 
 const struct config_middleware_type config_allow_type = {
 	.order = 210,
-	.key = CONFIG_KEY_ACCESS_LIST("allow", config_middleware, allow, "100.64.0.0/10", .min = 1),
+	.key = CONFIG_KEY_ACCESS_LIST("allow", config_middleware, allow, .min = 1),
 	.guard = GUARD_ACCESS,
 	.kind = ANNOUNCED_GUARD_ALLOW,
 	.digest = digest_allow,
@@ -35,7 +35,7 @@ static uint64_t digest_deny(const struct config *c, const struct config_middlewa
 
 const struct config_middleware_type config_deny_type = {
 	.order = 220,
-	.key = CONFIG_KEY_ACCESS_LIST("deny", config_middleware, deny, "192.0.2.0/24"),
+	.key = CONFIG_KEY_ACCESS_LIST("deny", config_middleware, deny),
 	.guard = GUARD_ACCESS,
 	.kind = ANNOUNCED_GUARD_DENY,
 	.digest = digest_deny,

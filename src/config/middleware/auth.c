@@ -88,7 +88,7 @@ static void read_entries(struct config_reader *r, const config_setting_t *s, voi
 	struct config_auth *auth = to;
 
 	if (auth->file || auth->shared_file) {
-		config_error(r, s, "cannot be combined with users");
+		config_error(r, s, "cannot be combined with users; keep one of them");
 		return;
 	}
 	for (int i = 0; text && i < n; i++) {
@@ -100,7 +100,7 @@ static void read_entries(struct config_reader *r, const config_setting_t *s, voi
 	}
 	auth->users = text ? users_parse(text, why) : NULL;
 	if (!auth->users)
-		config_error(r, s, "%s", why);
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL), "%s", why);
 	else if (!(r->certs && r->is_discovery) && users_warning(auth->users))
 		config_warning(r, s, "%s", users_warning(auth->users));
 }

@@ -27,13 +27,13 @@ static const struct config_key auto_ban_keys[] = {
 		.read = read_status,
 		.min = 1,
 		.max = STATUSES_MAX,
-		.expected = "a list of statuses such as [401, 403]",
+		.expected = "a list of statuses",
 		CONFIG_ELEMENTS(config_auto_ban, statuses, n_statuses)},
 	CONFIG_KEY_NUMBER("failures", config_auto_ban, failures, 1, FAILURES_MAX),
 	CONFIG_KEY_DURATION(
 		"per", config_auto_ban, within_ms, 1000, CONFIG_DAY_MS, .old_name = "within"),
 	CONFIG_KEY_DURATION("duration", config_auto_ban, duration_ms, 1000, CONFIG_DURATION_MAX_MS),
-	CONFIG_KEY_NETWORKS("exempt", config_auto_ban, exempt, "100.64.0.0/10"),
+	CONFIG_KEY_NETWORKS("exempt", config_auto_ban, exempt),
 	{0},
 };
 
@@ -99,7 +99,7 @@ void config_read_stream_auto_ban(struct config_reader *r, const config_setting_t
 	if (statuses)
 		config_error(r, statuses,
 			"requires mode = \"http\"; this listener counts the connections that its "
-			"limits refuse");
+			"limits refuse, so remove this key");
 	else if (m->auto_ban.id && r->config->limits.connections_per_source == 0 &&
 		 (!rate_limit || config_boolean(rate_limit) == 0))
 		config_warning(r, s,

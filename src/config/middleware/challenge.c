@@ -22,7 +22,7 @@ static const struct config_key challenge_keys[] = {
 	CONFIG_KEY_NUMBER("difficulty", config_challenge, difficulty, 1, DIFFICULTY_MAX),
 	CONFIG_KEY_DURATION(
 		"duration", config_challenge, duration_ms, 1000, 30 * (uint64_t)CONFIG_DAY_MS),
-	CONFIG_KEY_NETWORKS("exempt", config_challenge, exempt, "100.64.0.0/10"),
+	CONFIG_KEY_NETWORKS("exempt", config_challenge, exempt),
 	{0},
 };
 

@@ -54,7 +54,7 @@ static const struct config_key compress_keys[] = {
 		.print = show_encoding,
 		.min = 1,
 		.max = 8, /* so that an error names "br", and not the length */
-		.expected = "a list of encodings such as [\"zstd\", \"gzip\"]",
+		.expected = "a list of encodings",
 		CONFIG_ELEMENTS(config_compress, encodings, n_encodings)},
 	{.name = "types",
 		.type = CONFIG_LIST,
@@ -62,7 +62,7 @@ static const struct config_key compress_keys[] = {
 		.print = config_show_string,
 		.min = 1,
 		.max = TYPES_MAX,
-		.expected = "a list of media types such as [\"text/*\", \"application/json\"]",
+		.expected = "a list of media types",
 		CONFIG_ELEMENTS(config_compress, types, n_types)},
 	CONFIG_KEY_SIZE("min_length", config_compress, min_length, 0, MIN_LENGTH_MAX),
 	CONFIG_KEY_NUMBER("level", config_compress, level, 1, 9, .hides_default = true),
@@ -78,8 +78,8 @@ static void check_repeats(
 		enum http_encoding e = c->encodings[i]; /* identity after an error */
 
 		if (e != HTTP_ENCODING_IDENTITY && (seen & 1U << e))
-			config_error(r, config_member(s, "encodings"), "\"%s\" is listed twice",
-				http_coding_name(e));
+			config_error(r, config_member(s, "encodings"),
+				"\"%s\" is listed twice; remove one", http_coding_name(e));
 		seen |= 1U << e;
 	}
 }

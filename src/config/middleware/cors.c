@@ -6,9 +6,7 @@
 #include "http/authority.h"
 #include "http/bytes.h"
 
-#define ORIGIN_EXPECTED                                                                            \
-	"\"*\" or an origin such as \"https://app.example.com\", without a path (origin_regex "    \
-	"matches several hosts)"
+#define ORIGIN_EXPECTED "\"*\" or an origin, without a path (origin_regex matches several hosts)"
 
 /* Stores the origin as browsers send it: without a final slash or a default port. */
 static void read_origin(struct config_reader *r, const config_setting_t *s, void *to)
@@ -43,7 +41,7 @@ static void read_origin_regex(struct config_reader *r, const config_setting_t *s
 static void read_names(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const struct config_key key = MIDDLEWARE_KEY_STRINGS(
-		config_setting_name(s), config_strings, items, config_read_token, "NAME");
+		config_setting_name(s), config_strings, items, config_read_token);
 	struct config_strings names = {0};
 	const char *joined = NULL;
 
@@ -55,8 +53,7 @@ static void read_names(struct config_reader *r, const config_setting_t *s, void 
 }
 
 static const struct config_key cors_keys[] = {
-	MIDDLEWARE_KEY_STRINGS(
-		"origins", config_cors, origins, read_origin, "https://app.example.com"),
+	MIDDLEWARE_KEY_STRINGS("origins", config_cors, origins, read_origin),
 	CONFIG_KEY_OWN("origin_regex", config_cors, origin_regex, read_origin_regex),
 	CONFIG_KEY_OWN("methods", config_cors, methods, read_names),
 	CONFIG_KEY_OWN("headers", config_cors, headers, read_names),
@@ -79,7 +76,8 @@ static void read_cors(struct config_reader *r, const config_setting_t *s, void *
 	if (cors->origins.n == 0 && !cors->origin_regex)
 		config_error_missing(r, s, "origins", ORIGIN_EXPECTED);
 	if (cors->any_origin && cors->credentials)
-		config_error(r, config_setting_get_member(s, "credentials"),
+		config_error_as(r, CONFIG_ERROR, config_setting_get_member(s, "credentials"),
+			config_example(r, s, "origins"),
 			"browsers refuse credentials for the origin \"*\"; list the origins");
 }
 

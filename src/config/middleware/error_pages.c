@@ -121,8 +121,7 @@ static const struct config_key page_keys[] = {
 		.type = CONFIG_LIST,
 		.read = config_read_fixed_header,
 		.max = PAGE_HEADERS_MAX,
-		.expected =
-			"a list such as ( { name = \"Cache-Control\"; value = \"no-cache\"; } )",
+		.expected = "a list of groups",
 		CONFIG_ELEMENTS(config_error_page, headers, n_headers)},
 	{0},
 };
@@ -147,13 +146,17 @@ static void read_page(struct config_reader *r, const config_setting_t *s, void *
 	if (r->errors->n_errors > errors)
 		return;
 	if (has(s, "file") + has(s, "body") + has(s, "redirect") + has(s, "backend") != 1)
-		config_error(r, s, "needs exactly one of file, body, redirect or backend");
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
+			"needs exactly one of file, body, redirect or backend");
 	else if (has(s, "backend") && !starts_with_slash(page->path))
-		config_error(r, s, "backend needs a path such as \"/{status}.html\"");
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, "path"),
+			"backend needs a path that starts with /");
 	else if (page->path && !has(s, "backend"))
-		config_error(r, s, "path needs a backend");
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, "backend"),
+			"path needs a backend");
 	else if (has(s, "type") && !page->body.p)
-		config_error(r, s, "type needs a file or a body");
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, "file"),
+			"type needs a file or a body");
 	else if (page->redirect && has(s, "status"))
 		config_read_redirect_status(
 			r, config_setting_get_member(s, "status"), &page->status);
@@ -184,8 +187,7 @@ const struct config_middleware_type config_error_pages_type = {
 		.type = CONFIG_LIST,
 		.read = read_page,
 		.max = PAGES_MAX,
-		.expected = "a list of pages such as ( { statuses = [\"5xx\"]; file = "
-			    "\"error.html\"; } )",
+		.expected = "a list of pages",
 		CONFIG_ELEMENTS(config_middleware, error_pages, n_error_pages)},
 	.reroutes = true,
 	.explain = explain,

@@ -13,7 +13,7 @@
 
 enum { TIMEOUT_DEFAULT_MS = 10000, TIMEOUT_MAX_MS = 14000 };
 
-#define URL_EXPECTED "a URL such as \"http://127.0.0.1:9091/verify\", without credentials"
+#define URL_EXPECTED "a URL, without credentials"
 
 struct reading {
 	struct config_forward_auth auth;
@@ -69,12 +69,9 @@ static const struct config_key keys[] = {
 		.type = CONFIG_OWN,
 		.read = config_read_client_tls,
 		.offset = offsetof(struct reading, tls)},
-	MIDDLEWARE_KEY_STRINGS(
-		"copy_headers", reading, auth.copy_headers, read_copied_header, "Remote-User"),
-	MIDDLEWARE_KEY_STRINGS(
-		"copy_cookies", reading, auth.copy_cookies, config_read_token, "session"),
-	MIDDLEWARE_KEY_STRINGS(
-		"request_headers", reading, auth.request_headers, config_read_token, "Cookie"),
+	MIDDLEWARE_KEY_STRINGS("copy_headers", reading, auth.copy_headers, read_copied_header),
+	MIDDLEWARE_KEY_STRINGS("copy_cookies", reading, auth.copy_cookies, config_read_token),
+	MIDDLEWARE_KEY_STRINGS("request_headers", reading, auth.request_headers, config_read_token),
 	CONFIG_KEY_DURATION("timeout", reading, auth.timeout_ms, 1, TIMEOUT_MAX_MS),
 	{0},
 };
@@ -122,11 +119,14 @@ static void read_forward_auth(struct config_reader *r, const config_setting_t *s
 	if (tls && in.auth.backend != CONFIG_NO_BACKEND)
 		config_error(r, tls, "cannot be combined with backend; set tls in the backend");
 	else if (tls && in.is_https != (in.tls != NULL))
-		config_error(r, tls, "contradicts the scheme of url");
+		config_error(
+			r, tls, "contradicts the scheme of url; remove it, or change the scheme");
 	else if (in.auth.backend == CONFIG_NO_BACKEND)
 		in.auth.implied = imply_backend(r, url, &in);
 	else if (in.is_https && !r->config->backends[in.auth.backend].tls)
-		config_error(r, url, "uses https, but the backend has no tls setting");
+		config_error(r, url,
+			"uses https, but the backend has no tls setting; set tls = true; in the "
+			"backend");
 	*(struct config_forward_auth *)to = in.auth;
 }
 

@@ -4,6 +4,7 @@
 #include "base/nearest.h"
 #include "config/middleware/internal.h"
 #include "config/users.h"
+#include "keydoc/keydoc.h"
 
 enum { NAMED_MAX = 1024 };
 
@@ -100,7 +101,9 @@ static void read_reference(struct config_reader *r, const config_setting_t *s, v
 	if (near.best)
 		expected = arena_printf(
 			r->scratch, "the name of a middleware; did you mean \"%s\"?", near.best);
-	config_error_found(r, s, expected);
+	config_error_as(r, CONFIG_UNDEFINED, s,
+		near.best ? NULL : keydoc_find("middleware")->example, "found %s; expected %s",
+		config_found(r, s), expected);
 }
 
 static void read_uses(
@@ -110,7 +113,7 @@ static void read_uses(
 		.type = CONFIG_LIST,
 		.read = read_reference,
 		.max = CONFIG_USES_MAX,
-		.expected = "a list of middleware names such as [\"sso\"]",
+		.expected = "a list of middleware names",
 		.offset = offsetof(struct config_middleware, uses),
 		.count_offset = offsetof(struct config_middleware, n_uses),
 		.size = sizeof(struct config_middleware *)};
@@ -224,8 +227,7 @@ struct named_list {
 };
 
 static const struct config_key named_keys[] = {
-	CONFIG_KEY("name", CONFIG_NAME, named, name, .required = true,
-		.expected = "a name such as \"sso\""),
+	CONFIG_KEY("name", CONFIG_NAME, named, name, .required = true, .expected = "a name"),
 	{0},
 };
 
@@ -254,7 +256,7 @@ void config_read_named_middleware(struct config_reader *r, const config_setting_
 		.needs_brackets = true,
 		.read = read_named,
 		.max = NAMED_MAX,
-		.expected = "a list such as ( { name = \"gzip\"; compress = true; } )",
+		.expected = "a list of groups",
 		CONFIG_ELEMENTS(named_list, items, n)};
 	struct named_list list;
 

@@ -30,7 +30,7 @@ static bool is_managed_header(const char *name)
 	}
 }
 
-#define FIELD_EXPECTED "a header name such as \"X-Frame-Options\""
+#define FIELD_EXPECTED "a header name"
 
 void config_read_editable_header(struct config_reader *r, const config_setting_t *s, void *to)
 {
@@ -60,7 +60,7 @@ static void read_template(struct config_reader *r, const config_setting_t *s, vo
 	struct config_header *header = to;
 
 	if (header->value)
-		config_error(r, s, "cannot be combined with value");
+		config_error(r, s, "cannot be combined with value; keep one of them");
 	header->value = "";
 	header->template = config_read_template(r, s, false);
 }
@@ -78,7 +78,7 @@ static const struct config_key header_keys[] = {
 	CONFIG_KEY_OWN("replacement", config_header, replacement, read_field_value),
 	CONFIG_KEY("each", CONFIG_FLAG, config_header, each),
 	CONFIG_KEY("add", CONFIG_FLAG, config_header, add),
-	CONFIG_KEY_NETWORKS("except", config_header, except, "127.0.0.0/8"),
+	CONFIG_KEY_NETWORKS("except", config_header, except),
 	{0},
 };
 
@@ -102,10 +102,10 @@ static void read_set(struct config_reader *r, const config_setting_t *s, void *t
 		return;
 	if (h->regex ? !h->replacement || h->value || h->add || h->n_except
 		     : h->each || h->replacement)
-		config_error(
-			r, s, "expected regex, replacement and optionally each, or none of them");
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, "regex"),
+			"expected regex,replacement and optionally each, or none of them");
 	else if (h->regex && !regex_check_replacement(h->regex, h->replacement, error))
-		config_error_why(r, s, error, "a replacement such as \"https://$1\"");
+		config_error_why(r, s, error, "a replacement");
 	else if (h->regex)
 		h->value = "";
 	else if (!h->value)
@@ -134,8 +134,8 @@ static void read_remove(struct config_reader *r, const config_setting_t *s, void
 		.name = (key), .type = CONFIG_LIST, .read = (by), .max = HEADERS_MAX,              \
 		.expected = (text), CONFIG_ELEMENTS(config_headers, array, count)                  \
 	}
-#define SET_EXPECTED "a list of headers such as ( { name = \"X-Env\"; value = \"prod\"; } )"
-#define REMOVE_EXPECTED "a list of names such as [\"Server\"]"
+#define SET_EXPECTED "a list of headers"
+#define REMOVE_EXPECTED "a list of names"
 
 static const struct config_key headers_keys[] = {
 	HEADERS_KEY("request_set", read_set, request_set, n_request_set, SET_EXPECTED),

@@ -8,10 +8,10 @@
 enum { MIDDLEWARE_TEXT_MAX = 1024, MIDDLEWARE_LIST_MAX = 64 };
 
 /* A table row for a struct config_strings. */
-#define MIDDLEWARE_KEY_STRINGS(key, owner, member, reader, example)                                \
+#define MIDDLEWARE_KEY_STRINGS(key, owner, member, reader)                                         \
 	{                                                                                          \
 		.name = (key), .type = CONFIG_LIST, .read = (reader), .max = MIDDLEWARE_LIST_MAX,  \
-		.expected = "a list such as [\"" example "\"]", .size = sizeof(const char *),      \
+		.expected = "a list of strings", .size = sizeof(const char *),                     \
 		.offset = offsetof(struct owner, member),                                          \
 		.count_offset =                                                                    \
 			offsetof(struct owner, member) + offsetof(struct config_strings, n)        \

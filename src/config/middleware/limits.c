@@ -1,5 +1,6 @@
 /* Describes `rate_limit`, `in_flight` and `max_body`. */
 #include "config/middleware/internal.h"
+#include "config/reader/placement.h"
 #include "config/reader/units.h"
 #include "config/schema/groups.h"
 #include "config/value.h"
@@ -61,9 +62,12 @@ static void check_store(
 	struct config_reader *r, const config_setting_t *s, enum config_limit_store store)
 {
 	if (store == LIMIT_CLUSTER && !config_lookup(s->config, "cluster"))
-		config_error_found(r, s, "\"local\", because no cluster is configured");
+		config_error(r, s,
+			"found \"cluster\"; expected \"local\", because no cluster is configured");
 	if (store == LIMIT_REDIS && r->config->redis.timeout_ms == 0)
-		config_error_found(r, s, "\"local\", because Redis is not configured");
+		config_error_needs(r, CONFIG_UNDEFINED, s, "redis",
+			"Redis is not configured; write store = \"local\"; here, or add the group "
+			"\"redis\"");
 }
 
 static void read_rate_limit(struct config_reader *r, const config_setting_t *s, void *to)

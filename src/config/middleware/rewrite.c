@@ -10,12 +10,12 @@ static void check_substitution(
 	char error[REGEX_ERROR_SIZE];
 
 	if (!sub->pattern)
-		config_error_missing(r, s, "regex", "a regular expression such as \"/old/(.*)\"");
+		config_error_missing(r, s, "regex", "a regular expression");
 	else if (!sub->replacement)
-		config_error_missing(r, s, "replacement", "a replacement such as \"/new/$1\"");
+		config_error_missing(r, s, "replacement", "a replacement");
 	else if (!regex_check_replacement(sub->pattern, sub->replacement, error))
-		config_error_why(r, config_setting_get_member(s, "replacement"), error,
-			"a replacement such as \"/new/$1\"");
+		config_error_why(
+			r, config_setting_get_member(s, "replacement"), error, "a replacement");
 }
 
 /* --- rewrite --- */
@@ -37,8 +37,7 @@ static void read_path(struct config_reader *r, const config_setting_t *s, void *
 	const char *text = NULL;
 	char clean[MIDDLEWARE_TEXT_MAX + 1];
 
-	config_read_valid(r, s, is_path,
-		"a percent-encoded path such as \"/api\", without query and \"..\"", &text);
+	config_read_valid(r, s, is_path, "a percent-encoded path, without query and \"..\"", &text);
 	if (!text)
 		return;
 	clean[http_path_clean(span_str(text), (uint8_t *)clean)] = '\0';
@@ -52,8 +51,8 @@ static void read_prefix_pattern(struct config_reader *r, const config_setting_t 
 
 static void read_path_replacement(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	config_read_valid(r, s, is_path_text,
-		"a percent-encoded replacement such as \"/new/$1\", without query and \"..\"", to);
+	config_read_valid(
+		r, s, is_path_text, "a percent-encoded replacement, without query and \"..\"", to);
 }
 
 static bool is_authority(struct span text)
@@ -70,7 +69,7 @@ static void read_host(struct config_reader *r, const config_setting_t *s, void *
 }
 
 static const struct config_key rewrite_keys[] = {
-	MIDDLEWARE_KEY_STRINGS("strip_prefix", config_rewrite, strip_prefixes, read_path, "/api"),
+	MIDDLEWARE_KEY_STRINGS("strip_prefix", config_rewrite, strip_prefixes, read_path),
 	CONFIG_KEY_OWN("strip_prefix_regex", config_rewrite, strip_regex, read_prefix_pattern),
 	CONFIG_KEY_OWN("path", config_rewrite, path, read_path),
 	CONFIG_KEY_OWN("regex", config_rewrite, substitution.pattern, config_read_pattern),
@@ -91,11 +90,11 @@ static void read_rewrite(struct config_reader *r, const config_setting_t *s, voi
 	if (r->errors->n_errors > errors)
 		return;
 	if (rewrite->path && rewrite->substitution.pattern)
-		config_error(r, s, "has both path and regex; expected one of them");
+		config_error(r, s, "has both path and regex; remove one of them");
 	else if (rewrite->substitution.pattern || rewrite->substitution.replacement)
 		check_substitution(r, s, &rewrite->substitution);
 	else if (!config_rewrites_path(rewrite) && !rewrite->host)
-		config_error(r, s,
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
 			"is empty; expected strip_prefix, strip_prefix_regex, path, regex, "
 			"add_prefix or host");
 }
@@ -130,8 +129,7 @@ const struct config_middleware_type config_rewrite_type = {
 
 static void read_url_replacement(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	config_read_valid(
-		r, s, http_is_text, "a replacement such as \"https://example.com/$1\"", to);
+	config_read_valid(r, s, http_is_text, "a replacement", to);
 }
 
 static const struct config_key redirect_keys[] = {

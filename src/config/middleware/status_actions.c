@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#define HOST_EXPECTED "a host name such as \"lb.example.org\", without a scheme or wildcard"
+#define HOST_EXPECTED "a host name, without a scheme or wildcard"
 
 /* A middleware group that no route uses holds the file, so it is polled and released like other
  * user files. */
@@ -40,7 +40,7 @@ static const struct config_key keys[] = {
 		.type = CONFIG_LIST,
 		.read = read_host,
 		.max = 64,
-		.expected = "a list of names such as [\"lb.example.org\"]",
+		.expected = "a list of names",
 		CONFIG_ELEMENTS(config_status_actions, hosts, n_hosts)},
 	{0},
 };

@@ -77,7 +77,7 @@ static size_t count_parts(
 		if (http_template_next(&rest, &part) &&
 			(for_page || part.variable != HTTP_VAR_STATUS))
 			continue;
-		config_error(r, s,
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
 			"unknown variable %.*s; expected %s{client_ip}, {client_port}, {method}, "
 			"{scheme}, {host}, {hostname}, {port}, {path}, {query}, {uri}, {url}, "
 			"{node}, {header:NAME}, {cookie:NAME}, {query:NAME}, or {{ for a brace%s",
@@ -97,11 +97,9 @@ const struct config_template *config_read_template(
 	struct span rest;
 
 	if (for_page)
-		config_read_valid(r, s, is_url_text,
-			"a template such as \"/{status}.html\", without spaces", &text);
+		config_read_valid(r, s, is_url_text, "a template, without spaces", &text);
 	else
-		config_read_valid(r, s, http_is_text,
-			"a template such as \"{scheme}://{host}\", without line breaks", &text);
+		config_read_valid(r, s, http_is_text, "a template, without line breaks", &text);
 	if (!text)
 		return NULL;
 	rest = span_str(text);
@@ -148,5 +146,5 @@ void config_read_pattern(struct config_reader *r, const config_setting_t *s, voi
 
 void config_read_media_type(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	config_read_valid(r, s, is_header_value, "a media type such as \"text/plain\"", to);
+	config_read_valid(r, s, is_header_value, "a media type", to);
 }

@@ -3,9 +3,7 @@
 #include "config/reader/errors.h"
 
 #include "base/escape.h"
-#include "paths/paths.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +16,7 @@ struct config_message {
 	unsigned order, number;
 	unsigned place_bytes; /* the length of "FILE:LINE: " in `text`, or 0 */
 	enum config_severity severity;
+	bool is_shared;
 };
 
 /* The report that needs no memory. */
@@ -35,7 +34,7 @@ static char *escaped_copy(const char *text)
 	return copy;
 }
 
-static void append(struct config_errors *e, enum config_severity severity, unsigned order,
+static void append(struct config_errors *e, enum config_severity severity, struct config_place at,
 	unsigned place_bytes, const char *text)
 {
 	struct config_message *all = realloc(e->messages, (e->n_messages + 1) * sizeof(*all));
@@ -48,26 +47,14 @@ static void append(struct config_errors *e, enum config_severity severity, unsig
 		return;
 	}
 	all[e->n_messages] = (struct config_message){
-		copy, order, (unsigned)e->n_messages, place_bytes, severity};
+		copy, at.order, (unsigned)e->n_messages, place_bytes, severity, at.is_shared};
 	e->n_messages++;
-}
-
-/* A file that the sandbox hides seems to be missing or forbidden, although the user can see it. */
-static void add_sandbox_hint(char text[MESSAGE_BYTES])
-{
-	bool is_access = strstr(text, strerror(ENOENT)) || strstr(text, strerror(EACCES)) ||
-			 strstr(text, "does not exist");
-	const char *hint = is_access ? paths_sandbox_hint(text) : "";
-	size_t n = strlen(text);
-
-	if (hint[0])
-		snprintf(text + n, MESSAGE_BYTES - n, "; %s", hint);
 }
 
 void config_errors_add(struct config_errors *e, enum config_severity severity,
 	struct config_place at, const char *fmt, ...)
 {
-	size_t *count = severity == CONFIG_ERROR ? &e->n_errors : &e->n_warnings;
+	size_t *count = config_is_error(severity) ? &e->n_errors : &e->n_warnings;
 	char text[MESSAGE_BYTES];
 	va_list ap;
 	int n;
@@ -79,8 +66,7 @@ void config_errors_add(struct config_errors *e, enum config_severity severity,
 	va_start(ap, fmt);
 	vsnprintf(text + n, sizeof(text) - (size_t)n, fmt, ap);
 	va_end(ap);
-	add_sandbox_hint(text);
-	append(e, severity, at.order, (unsigned)n, text);
+	append(e, severity, at, (unsigned)n, text);
 }
 
 void config_errors_out_of_memory(struct config_errors *e)
@@ -94,7 +80,7 @@ void config_errors_forgive(struct config_errors *e)
 	if (e->out_of_memory)
 		return;
 	for (size_t i = 0; i < e->n_messages; i++)
-		if (e->messages[i].severity == CONFIG_ERROR)
+		if (config_is_error(e->messages[i].severity))
 			e->messages[i].severity = CONFIG_WARNING_UNLISTED;
 	e->n_warnings += e->n_errors;
 	e->n_errors = 0;
@@ -119,7 +105,7 @@ static void note_omitted(struct config_errors *e)
 	if (omitted > 0)
 		append(e,
 			e->n_errors > CONFIG_MESSAGES_MAX ? CONFIG_ERROR : CONFIG_WARNING_UNLISTED,
-			0, 0, text);
+			(struct config_place){0}, 0, text);
 }
 
 /* The copies of an inherited setting repeat the messages about it. */
@@ -148,7 +134,7 @@ static void keep_listed(const struct config_errors *e, struct config_listed_warn
 		const struct config_message *m = &e->messages[i];
 		struct config_listed_warning *w;
 
-		if (m->severity == CONFIG_ERROR || m->severity == CONFIG_WARNING_UNLISTED ||
+		if (config_is_error(m->severity) || m->severity == CONFIG_WARNING_UNLISTED ||
 			++listed->n > CONFIG_LISTED_MAX)
 			continue;
 		w = &listed->first[listed->n - 1];
@@ -157,6 +143,15 @@ static void keep_listed(const struct config_errors *e, struct config_listed_warn
 			m->text);
 		snprintf(w->text, sizeof(w->text), "%s", m->text + m->place_bytes);
 	}
+}
+
+static void report_error(struct config_report *report, const struct config_message *m)
+{
+	report->errors[report->n_errors++] = m->text;
+	report->has_unknown_key |= m->severity == CONFIG_UNKNOWN_KEY;
+	report->has_undefined |= m->severity == CONFIG_UNDEFINED;
+	if (m->is_shared && !report->shared_error)
+		report->shared_error = m->text;
 }
 
 void config_errors_report(struct config_errors *e, struct config_report *ret)
@@ -174,10 +169,10 @@ void config_errors_report(struct config_errors *e, struct config_report *ret)
 	for (size_t i = 0; i < e->n_messages; i++) {
 		if (!errors || !warnings)
 			free(e->messages[i].text);
-		else if (e->messages[i].severity == CONFIG_ERROR)
-			errors[ret->n_errors++] = e->messages[i].text;
-		else
+		else if (!config_is_error(e->messages[i].severity))
 			warnings[ret->n_warnings++] = e->messages[i].text;
+		else
+			report_error(ret, &e->messages[i]);
 	}
 	if (!errors || !warnings || e->out_of_memory) {
 		config_report_release(ret);

@@ -5,19 +5,28 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Every warning is printed and logged. They differ in what `show problems` does with them. */
+/* Code tells messages apart by these values, never by their text.
+ * Every warning is printed and logged. They differ in what `show problems` does with them. */
 enum config_severity {
 	CONFIG_WARNING,		    /* listed for as long as this configuration runs */
 	CONFIG_WARNING_OF_KEY_TYPE, /* listed until certificate files with another key type are loaded */
 	/* Not listed, because a problem reports the same, or because it can end without a reload. */
 	CONFIG_WARNING_UNLISTED,
-	CONFIG_ERROR,
+	CONFIG_ERROR, /* this and the following are errors */
+	CONFIG_UNKNOWN_KEY,
+	CONFIG_UNDEFINED, /* a key or a name is missing, which another file could define */
 };
+
+static inline bool config_is_error(enum config_severity severity)
+{
+	return severity >= CONFIG_ERROR;
+}
 
 struct config_place {
 	const char *file;
 	unsigned line;	/* 0: the whole file */
 	unsigned order; /* the line's number through all included files; the sort key */
+	bool is_shared; /* the message is about a revision of the shared configuration */
 };
 
 enum { CONFIG_LISTED_MAX = 10 };
@@ -49,6 +58,8 @@ struct config_report {
 	size_t n_errors;
 	char **warnings;
 	size_t n_warnings;
+	bool has_unknown_key, has_undefined; /* an error has that severity */
+	const char *shared_error; /* the first of `errors` that is about a revision, or NULL */
 };
 
 /* Further messages of one severity are only counted. */

@@ -2,9 +2,9 @@
 
 #include "base/bug.h"
 #include "base/nearest.h"
-#include "config/reader/hints.h"
 #include "config/reader/misspelt.h"
 #include "config/reader/units.h"
+#include "config/reader/unknown.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -58,8 +58,8 @@ const char *config_read_text(
 		return NULL;
 	}
 	if (strlen(text) > max) {
-		config_error(r, s, "found a string of %zu bytes; expected at most %zu",
-			strlen(text), max);
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
+			"found a string of %zu bytes; expected at most %zu", strlen(text), max);
 		return NULL;
 	}
 	return arena_strdup(r->arena, text);
@@ -300,7 +300,7 @@ static void read_duration(
 	BUG_ON(k->size != sizeof(v));
 	config_note(r, s)->is_duration = true;
 	if (!duration_of(s, &v)) {
-		config_error_found(r, s, k->expected ? k->expected : "a duration such as \"5s\"");
+		config_error_found(r, s, k->expected ? k->expected : "a duration");
 	} else if (v < k->min || v > k->max) {
 		snprintf(expected, sizeof(expected), "a duration from %s to %s%s",
 			config_duration_text(k->min, from), config_duration_text(k->max, until),
@@ -436,8 +436,9 @@ static void refuse_in_mode(struct config_reader *r, const config_setting_t *s,
 			belongs, written_mode(s), k->expected ? ": " : "",
 			k->expected ? k->expected : "");
 	else
-		config_error(r, s,
-			"requires mode = \"%s\"; the default mode is \"%s\": add mode = \"%s\"%s%s",
+		config_error_as(r, CONFIG_UNDEFINED, s, NULL,
+			"requires mode = \"%s\"; the default mode is \"%s\": add mode = \"%s\"; to "
+			"the listener%s%s",
 			belongs, mode, belongs, k->expected ? ", or " : "",
 			k->expected ? k->expected : "");
 }
@@ -512,42 +513,6 @@ void config_copy_key(const struct config_key *k, void *to, const void *from)
 			sizeof(void *));
 }
 
-static bool is_supported(const struct config_key *k)
-{
-	return k->type != CONFIG_HTTP && k->type != CONFIG_PASSTHROUGH;
-}
-
-/* Returns the key of the nearest named group or list around a setting, or "". */
-static const char *section_of(const config_setting_t *s)
-{
-	while ((s = config_setting_parent(s)) != NULL)
-		if (config_setting_name(s))
-			return config_setting_name(s);
-	return "";
-}
-
-static void refuse_unknown(
-	struct config_reader *r, const config_setting_t *s, const struct config_key *keys)
-{
-	struct nearest near = nearest_to(config_setting_name(s));
-	const char *hint = config_hint(section_of(s), config_setting_name(s));
-	char known[900] = "";
-
-	for (const struct config_key *k = keys; k->name; k++) {
-		nearest_try(&near, k->name);
-		if (!is_supported(k))
-			continue;
-		append(known, sizeof(known), known[0] ? ", " : "");
-		append(known, sizeof(known), k->name);
-	}
-	if (hint)
-		config_error(r, s, "unknown key; %s", hint);
-	else if (near.best)
-		config_error(r, s, "unknown key; did you mean \"%s\"?", near.best);
-	else
-		config_error(r, s, "unknown key; expected one of %s", known);
-}
-
 static bool is_known(const struct config_key *keys, const char *name)
 {
 	for (const struct config_key *k = keys; k->name; k++)
@@ -575,18 +540,14 @@ void config_read_group(struct config_reader *r, const config_setting_t *group,
 	const struct config_key *keys, void *to)
 {
 	if (config_setting_type(group) != CONFIG_TYPE_GROUP) {
-		config_error_found(r, group, "a group { key = value; ... }");
+		config_refuse_non_group(r, group, keys);
 		return;
 	}
 	for (int i = 0; i < config_setting_length(group); i++) {
 		const config_setting_t *s = config_setting_get_elem(group, (unsigned)i);
 
-		if (is_known(keys, config_setting_name(s)))
-			continue;
-		if (r->errors->n_errors < CONFIG_MESSAGES_MAX)
-			refuse_unknown(r, s, keys);
-		else /* the error is only counted, so a suggestion would be wasted */
-			config_error(r, s, "unknown key");
+		if (!is_known(keys, config_setting_name(s)))
+			config_refuse_unknown(r, s, keys);
 	}
 	for (const struct config_key *k = keys; k->name; k++) {
 		const config_setting_t *s = setting_of(r, group, k);

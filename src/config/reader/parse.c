@@ -112,11 +112,11 @@ static void refuse_duplicate(struct config_errors *errors, struct config_place a
 	struct span key = duplicate_key(line);
 
 	if (key.n > 0)
-		config_errors_add(errors, CONFIG_ERROR, at, "%.*s: set twice in the same group",
+		config_errors_add(errors, CONFIG_ERROR, at, "%.*s: set twice in the same group; merge the two",
 			(int)key.n, (const char *)key.p);
 	else
 		config_errors_add(errors, CONFIG_ERROR, at,
-			"a key on this line is set twice in the same group");
+			"a key on this line is set twice in the same group; merge the two");
 }
 
 /* Errors quote the line. If it has a key that can hold a secret, they quote only that key. */

@@ -5,13 +5,15 @@
 #include "base/escape.h"
 #include "base/redact.h"
 #include "config/reader/variables.h"
+#include "config/reader/written.h"
+#include "paths/paths.h"
 
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { PATH_MAX_BYTES = 256, FOUND_MAX = CONFIG_QUOTED_MAX + 32 };
+enum { FOUND_MAX = CONFIG_QUOTED_MAX + 32 };
 
 struct attempt {
 	struct arena *scratch;
@@ -49,13 +51,6 @@ config_setting_t *config_add(const config_setting_t *parent, const char *key, in
 
 	s->line = parent->line;
 	return s;
-}
-
-static const config_setting_t *origin_of(const config_setting_t *s)
-{
-	const struct config_note *note = config_setting_get_hook(s);
-
-	return note && note->origin ? origin_of(note->origin) : s;
 }
 
 static unsigned line_order(const config_setting_t *s)
@@ -104,41 +99,6 @@ const char *config_of_file(struct config_reader *r, const config_setting_t *s)
 		       : "";
 }
 
-/* Returns an element's index in the file, where the entries of `paths` are not among the routes. */
-static int written_index(const config_setting_t *s)
-{
-	const config_setting_t *other;
-	int index = 0;
-
-	for (unsigned i = 0; (other = config_setting_get_elem(s->parent, i)) != s; i++)
-		index += !config_site_of(other);
-	return index;
-}
-
-/* "listeners[0].timeouts.hello", built from its end. */
-static const char *path_of(const config_setting_t *s, char buf[PATH_MAX_BYTES])
-{
-	size_t at = PATH_MAX_BYTES - 1;
-	char part[PATH_MAX_BYTES];
-
-	buf[at] = '\0';
-	for (s = origin_of(s); !config_setting_is_root(s);
-		s = origin_of(config_setting_parent(s))) {
-		const char *name = config_setting_name(s);
-		bool dot = name && !config_setting_is_root(config_setting_parent(s));
-		int n = name ? snprintf(part, sizeof(part), "%s%s", dot ? "." : "", name)
-			     : snprintf(part, sizeof(part), "[%d]", written_index(s));
-
-		if (config_setting_is_list(s) && buf[at] == '.')
-			at = PATH_MAX_BYTES - 1; /* a key that `sites` stands for */
-		if (n < 0 || (size_t)n > at)
-			break;
-		at -= (size_t)n;
-		memcpy(buf + at, part, (size_t)n);
-	}
-	return buf + at;
-}
-
 /* Explains a "${NAME}" that was not expanded. The scanner's warning is not shown next to errors. */
 static const char *variable_hint(const struct config_reader *r, const config_setting_t *s)
 {
@@ -152,13 +112,33 @@ static const char *variable_hint(const struct config_reader *r, const config_set
 	return "; in this key, put an environment variable outside the quotes";
 }
 
-static void add_message(struct config_reader *r, enum config_severity severity,
-	const config_setting_t *at, const char *fmt, va_list ap)
+/* A file that the sandbox hides seems to be missing or forbidden, although the user can see it. */
+static const char *sandbox_hint(struct config_reader *r, const config_setting_t *s)
 {
-	char path[PATH_MAX_BYTES], text[1024];
-	size_t *count = severity == CONFIG_ERROR ? &r->errors->n_errors : &r->errors->n_warnings;
+	const struct config_note *note = config_setting_get_hook(s);
+	const char *hint = note && note->path ? paths_sandbox_hint(note->path) : "";
+
+	return hint[0] ? arena_printf(r->scratch, "; %s", hint) : "";
+}
+
+/* Ends a message with an example, so that the rest of the line can be copied. The syntax of the file
+ * would not help the author of a container's labels. */
+static const char *with_example(struct config_reader *r, const char *text, const char *example)
+{
+	if (!example || r->is_discovery)
+		return text;
+	return arena_printf(r->scratch, "%s%s Example: %s", text,
+		text_ends(text, "?") ? "" : ".", example);
+}
+
+static void add_message(struct config_reader *r, enum config_severity severity,
+ const config_setting_t *at, const char *example, const char *fmt, va_list ap)
+{
+	bool is_error = config_is_error(severity);
+	size_t *count = is_error ? &r->errors->n_errors : &r->errors->n_warnings;
 	struct config_note *note = config_setting_get_hook(at);
-	const char *where;
+	char path[CONFIG_PATH_TEXT_SIZE], own[1024];
+	const char *where, *text;
 
 	if (note && note->is_default) {
 		note->is_dropped = true;
@@ -170,10 +150,11 @@ static void add_message(struct config_reader *r, enum config_severity severity,
 		++*count;
 		return;
 	}
-	where = path_of(at, path);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	config_errors_add(r->errors, severity, config_place_of(r, at), "%s%s%s%s", where,
-		*where ? ": " : "", text, severity == CONFIG_ERROR ? variable_hint(r, at) : "");
+	where = config_path_text(at, path);
+	vsnprintf(own, sizeof(own), fmt, ap);
+	text = arena_printf(r->scratch, "%s%s%s", own, is_error ? variable_hint(r, at) : "", sandbox_hint(r, at));
+	config_errors_add(r->errors, severity, config_place_of(r, at), "%s%s%s", where,
+		*where ? ": " : "", with_example(r, text, example));
 }
 
 void config_error(struct config_reader *r, const config_setting_t *at, const char *fmt, ...)
@@ -181,7 +162,7 @@ void config_error(struct config_reader *r, const config_setting_t *at, const cha
 	va_list ap;
 
 	va_start(ap, fmt);
-	add_message(r, CONFIG_ERROR, at, fmt, ap);
+	add_message(r, CONFIG_ERROR, at, NULL, fmt, ap);
 	va_end(ap);
 }
 
@@ -190,8 +171,36 @@ void config_warning(struct config_reader *r, const config_setting_t *at, const c
 	va_list ap;
 
 	va_start(ap, fmt);
-	add_message(r, CONFIG_WARNING, at, fmt, ap);
+	add_message(r, CONFIG_WARNING, at, NULL, fmt, ap);
 	va_end(ap);
+}
+
+void config_error_as(struct config_reader *r, enum config_severity severity,
+	const config_setting_t *at, const char *example, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	add_message(r, severity, at, example, fmt, ap);
+	va_end(ap);
+}
+
+const char *config_example(struct config_reader *r, const config_setting_t *s, const char *key)
+{
+	const char *value = config_setting_get_string(s);
+	struct config_key_path path;
+	const struct keydoc *doc;
+
+	if (r->errors->n_errors >= CONFIG_MESSAGES_MAX)
+		return NULL;
+	path = config_key_path(s);
+	doc = config_key_above(&path, 0);
+	if (key)
+		doc = keydoc_child(doc, key);
+	if (!doc)
+		return NULL;
+	/* An example would not help if it is what the file has. */
+	return !key && value && text_eq(doc->example, arena_printf(r->scratch, "%s = \"%s\";", keydoc_name(doc), value)) ? NULL : doc->example;
 }
 
 void config_warning_of_key_type(
@@ -200,7 +209,7 @@ void config_warning_of_key_type(
 	va_list ap;
 
 	va_start(ap, fmt);
-	add_message(r, CONFIG_WARNING_OF_KEY_TYPE, at, fmt, ap);
+	add_message(r, CONFIG_WARNING_OF_KEY_TYPE, at, NULL, fmt, ap);
 	va_end(ap);
 }
 
@@ -210,7 +219,7 @@ void config_warning_unlisted(
 	va_list ap;
 
 	va_start(ap, fmt);
-	add_message(r, CONFIG_WARNING_UNLISTED, at, fmt, ap);
+	add_message(r, CONFIG_WARNING_UNLISTED, at, NULL, fmt, ap);
 	va_end(ap);
 }
 
@@ -288,11 +297,18 @@ static const char *found(
 	return buf;
 }
 
+const char *config_found(struct config_reader *r, const config_setting_t *s)
+{
+	char buf[FOUND_MAX];
+
+	return arena_strdup(r->scratch, found(r, s, buf));
+}
+
 void config_error_found(struct config_reader *r, const config_setting_t *at, const char *expected)
 {
 	char buf[FOUND_MAX];
 
-	config_error(r, at, "found %s; expected %s", found(r, at, buf), expected);
+	config_error_as(r, CONFIG_ERROR, at, config_example(r, at, NULL), "found %s; expected %s", found(r, at, buf), expected);
 }
 
 void config_error_why(
@@ -300,25 +316,31 @@ void config_error_why(
 {
 	char buf[FOUND_MAX];
 
-	config_error(r, at, "found %s: %s; expected %s", found(r, at, buf), why, expected);
+	config_error_as(r, CONFIG_ERROR, at, config_example(r, at, NULL), "found %s: %s; expected %s", found(r, at, buf), why, expected);
 }
 
 void config_error_too_many(struct config_reader *r, const config_setting_t *list, uint64_t limit)
 {
 	struct config_place at = config_place_of(r, list);
-	char path[PATH_MAX_BYTES];
+	char path[CONFIG_PATH_TEXT_SIZE];
 
 	at.order = 0;
 	config_errors_add(r->errors, CONFIG_ERROR, at, "%s: found %d elements; the limit is %llu",
-		path_of(list, path), config_setting_length(list), (unsigned long long)limit);
+		config_path_text(list, path), config_setting_length(list), (unsigned long long)limit);
+}
+
+void config_error_missing_with(struct config_reader *r, const config_setting_t *group, const char *key,
+	const char *expected, const char *example)
+{
+	char path[CONFIG_PATH_TEXT_SIZE];
+	const char *where = config_path_text(group, path);
+
+	config_errors_add(r->errors, CONFIG_UNDEFINED, config_place_of(r, group),
+		"%s%s%s: missing; expected %s", where, *where ? "." : "", key, with_example(r, expected, example));
 }
 
 void config_error_missing(struct config_reader *r, const config_setting_t *group, const char *key,
 	const char *expected)
 {
-	char path[PATH_MAX_BYTES];
-	const char *where = path_of(group, path);
-
-	config_errors_add(r->errors, CONFIG_ERROR, config_place_of(r, group),
-		"%s%s%s: missing; expected %s", where, *where ? "." : "", key, expected);
+	config_error_missing_with(r, group, key, expected, config_example(r, group, key));
 }

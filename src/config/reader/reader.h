@@ -49,6 +49,7 @@ struct config_note {
 	const struct config_alias *aliases; /* of a backend with a default name */
 	size_t n_aliases;
 	bool is_duration;
+	bool is_unwritten; /* the file has only its value, as in servers = ["ADDRESS"] */
 	bool is_default; /* added by --print-config; a message about it only drops it */
 	bool is_dropped; /* not printed */
 };
@@ -77,7 +78,7 @@ config_setting_t *config_add(const config_setting_t *parent, const char *key, in
  * The arenas may then only be freed. */
 void config_try(struct config_reader *r, void (*fn)(void *), void *arg);
 
-/* Report `FILE:LINE: PATH: message`. */
+/* Report `FILE:LINE: PATH: message`. The message itself must say what to write or to remove. */
 void config_error(struct config_reader *r, const config_setting_t *at, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 void config_warning(struct config_reader *r, const config_setting_t *at, const char *fmt, ...)
@@ -89,7 +90,20 @@ void config_warning_of_key_type(struct config_reader *r, const config_setting_t 
 void config_warning_unlisted(struct config_reader *r, const config_setting_t *at, const char *fmt,
 	...) __attribute__((format(printf, 3, 4)));
 
-/* Reports `found VALUE; expected EXPECTED`. */
+/* Reports `FILE:LINE: PATH: message. Example: EXAMPLE`. `example` may be NULL. */
+void config_error_as(struct config_reader *r, enum config_severity severity,
+	const config_setting_t *at, const char *example, const char *fmt, ...)
+	__attribute__((format(printf, 5, 6)));
+
+/* Returns the example that doc/configuration.md has for the key of `s`, or for `key` in the group `s`.
+ * Returns NULL if there is none that would help. */
+const char *config_example(struct config_reader *r, const config_setting_t *s, const char *key);
+
+/* Describes a value for a message, without revealing a secret. The result lives in r->scratch. */
+const char *config_found(struct config_reader *r, const config_setting_t *s);
+
+/* Reports `found VALUE; expected EXPECTED`. This function and the next two add the key's example, so
+ * `expected` needs none. */
 void config_error_found(struct config_reader *r, const config_setting_t *at, const char *expected);
 
 /* Reports `found VALUE: WHY; expected EXPECTED`. */
@@ -99,6 +113,10 @@ void config_error_why(
 /* Reports `PATH.KEY: missing; expected EXPECTED`. */
 void config_error_missing(struct config_reader *r, const config_setting_t *group, const char *key,
 	const char *expected);
+
+/* Does the same with another example, for a key that has a simpler alternative. */
+void config_error_missing_with(struct config_reader *r, const config_setting_t *group, const char *key,
+	const char *expected, const char *example);
 
 /* Reports a list that exceeds its limit. This error is printed first. */
 void config_error_too_many(struct config_reader *r, const config_setting_t *list, uint64_t limit);

@@ -3,6 +3,7 @@
 #include "base/textfile.h"
 #include "config/reader/needs.h"
 #include "config/reader/scan.h"
+#include "paths/paths.h"
 #include "revision/revision.h"
 
 #include <errno.h>
@@ -68,7 +69,7 @@ static struct config_place here(const struct reading *r)
 {
 	const struct frame *f = &r->frames[r->depth - 1];
 
-	return (struct config_place){f->name, f->line, count_lines(r->text)};
+	return (struct config_place){f->name, f->line, count_lines(r->text), r->shared};
 }
 
 static void stop(struct reading *r, const char *message)
@@ -132,8 +133,10 @@ static bool is_being_read(const struct reading *r, dev_t device, ino_t inode)
 
 static void refuse_include(struct reading *r, const char *name, const char *why)
 {
-	config_errors_add(
-		r->errors, CONFIG_ERROR, here(r), "@include: cannot read \"%s\": %s", name, why);
+	const char *hint = paths_sandbox_hint(name);
+
+	config_errors_add(r->errors, CONFIG_ERROR, here(r), "@include: cannot read \"%s\": %s%s%s",
+		name, why, hint[0] ? "; " : "", hint);
 }
 
 static void include_file(struct reading *r, const char *name)
@@ -349,7 +352,10 @@ static void read_all(void *arg)
 	if (r->shared && !first->contents.failed)
 		why = check_encoding(first);
 	if (why) {
-		config_errors_add(r->errors, CONFIG_ERROR, here(r), "cannot be read: %s", why);
+		const char *hint = paths_sandbox_hint(here(r).file);
+
+		config_errors_add(r->errors, CONFIG_ERROR, here(r), "cannot be read: %s%s%s", why,
+			hint[0] ? "; " : "", hint);
 		return;
 	}
 	while (r->depth > 0 && !r->scanner.stopped)
@@ -483,7 +489,8 @@ struct config_place config_text_place(const struct config_text *t, unsigned orde
 {
 	struct line line = line_at(t, order);
 
-	return (struct config_place){line.file, line.number, order};
+	return (struct config_place){
+		line.file, line.number, order, config_text_is_shared(t, order)};
 }
 
 struct span config_text_line(const struct config_text *t, unsigned order)

@@ -35,7 +35,9 @@ void tree_enclose(struct config_reader *r, config_setting_t *s, const char *key)
 
 	s->type = key ? CONFIG_TYPE_GROUP : CONFIG_TYPE_LIST;
 	s->line = value.line;
-	put(s, key, value);
+	s = put(s, key, value);
+	if (key)
+		config_note(r, s)->is_unwritten = true;
 }
 
 void tree_wrap(struct config_reader *r, config_setting_t *s, const char *key)

@@ -42,7 +42,7 @@ void config_read_route_prefix(struct config_reader *r, const config_setting_t *s
 	struct config_route *route = to;
 
 	if (route->exact || config_setting_get_member(config_setting_parent(s), "path"))
-		config_error(r, s, "cannot be combined with path or exact");
+		config_error(r, s, "cannot be combined with path or exact; keep one of them");
 	read_path(r, s, true, route);
 	route->all_endings = true;
 	route->selector = "*";
@@ -109,13 +109,13 @@ static void check_split(
 		for (size_t k = 0; k < i; k++)
 			if (split->shares[k].backend == split->shares[i].backend) {
 				config_error(r, config_element(s, i),
-					"backend \"%s\" is listed twice", b->name);
+					"backend \"%s\" is listed twice; remove one", b->name);
 				break;
 			}
 	}
 	if (total == 0)
-		config_error(
-			r, s, "every weight is 0; expected at least one backend with a weight");
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
+			"every weight is 0; expected at least one backend with a weight");
 	if (sticky > 0 && sticky < split->n_shares)
 		config_warning(r, s,
 			"only some of these backends are sticky, so returning clients collect "
@@ -131,9 +131,7 @@ void config_read_route_split(struct config_reader *r, const config_setting_t *s,
 
 	route->action = ACTION_BACKEND;
 	if (n == 0) {
-		config_error_found(r, s,
-			"a list such as ( { backend = \"stable\"; weight = 9; }, { backend = "
-			"\"canary\"; weight = 1; } )");
+		config_error_found(r, s, "a list of groups");
 		return;
 	}
 	if (n > CONFIG_SHARES_MAX) {

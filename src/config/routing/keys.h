@@ -24,7 +24,7 @@ config_read_fn config_read_route_node;
 			.read = config_read_route_node,                                            \
 			.min = 1,                                                                  \
 			.max = CONFIG_ROUTE_NODES_MAX,                                             \
-			.expected = "a list of node names such as [\"lb-01\"]",                    \
+			.expected = "a list of node names",                                        \
 			CONFIG_ELEMENTS(config_route, nodes, n_nodes)},                            \
 		{.name = "priority", .type = CONFIG_OWN, .read = config_read_route_priority},      \
 	{                                                                                          \

@@ -7,12 +7,12 @@
 
 enum { TEXT_MAX = 4096, VALUES_MAX = 1024 };
 
-#define METHOD_EXPECTED "a method such as \"POST\""
+#define METHOD_EXPECTED "a method"
 #define HOST_EXPECTED "a host name such as \"example.com\" or \"*.example.com\""
-#define PATH_EXPECTED "a path such as \"/api\""
-#define REGEX_EXPECTED "a regular expression such as \"^v[0-9]+$\""
-#define FIELD_EXPECTED "a group such as { name = \"version\"; value = \"2\"; }"
-#define GROUP_EXPECTED "conditions such as { method = \"POST\"; }"
+#define PATH_EXPECTED "a path"
+#define REGEX_EXPECTED "a regular expression"
+#define FIELD_EXPECTED "a group"
+#define GROUP_EXPECTED "a group of conditions"
 
 /* Every read_* function with a `to` fills a struct config_condition, unless noted. */
 
@@ -62,7 +62,7 @@ static void read_method(struct config_reader *r, const config_setting_t *s, void
 	const char *text = config_read_text(r, s, TEXT_MAX, METHOD_EXPECTED);
 
 	if (text && (!is_token(text) || strpbrk(text, "|*!")))
-		config_error_found(r, s, METHOD_EXPECTED ", or a list such as [\"GET\", \"HEAD\"]");
+		config_error_found(r, s, METHOD_EXPECTED ", or a list of methods");
 	set_leaf(to, CONDITION_METHOD, CONDITION_EQUALS, text);
 }
 
@@ -185,12 +185,11 @@ static void read_field(struct config_reader *r, const config_setting_t *s, enum 
 		return;
 	if (config_setting_length(s) > 2) {
 		config_error(
-			r, s, "has more than one of value, prefix and regex; expected at most one");
+			r, s, "has more than one of value, prefix and regex; keep one of them");
 		return;
 	}
 	if (kind == CONDITION_QUERY ? !f.name[0] : !is_token(f.name))
-		config_error_found(
-			r, config_setting_get_member(s, "name"), "a name such as \"version\"");
+		config_error_found(r, config_setting_get_member(s, "name"), "a name");
 	tests = arena_array(r->arena, f.tests.n_children, sizeof(*tests));
 	for (size_t i = 0; i < f.tests.n_children; i++) {
 		tests[i] = f.tests.children[i];
@@ -219,7 +218,7 @@ static void read_query(struct config_reader *r, const config_setting_t *s, void 
 
 /* --- the state of servers --- */
 
-#define UP_EXPECTED "a group such as { backend = \"web\"; }"
+#define UP_EXPECTED "a group"
 
 static void read_up_backend(struct config_reader *r, const config_setting_t *s, void *to)
 {
@@ -274,7 +273,7 @@ struct group {
 };
 
 static const struct config_key match_keys[] = {
-	LIST_KEY("client", group, lists[CLIENT], read_client, "a network such as \"10.0.0.0/8\""),
+	LIST_KEY("client", group, lists[CLIENT], read_client, "a network"),
 	LIST_KEY("method", group, lists[METHOD], read_method, METHOD_EXPECTED),
 	LIST_KEY("host", group, lists[HOST], read_host, HOST_EXPECTED),
 	LIST_KEY("path", group, lists[PATH], read_path, PATH_EXPECTED),

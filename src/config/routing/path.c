@@ -9,8 +9,7 @@ enum { TEXT_MAX = 1024 };
 const char *config_read_url_path(
 	struct config_reader *r, const config_setting_t *s, bool raw_prefix)
 {
-	static const char expected[] =
-		"a path such as \"/health\", without query, \"..\" and \"//\"";
+	static const char expected[] = "a path, without query, \"..\" and \"//\"";
 	const char *text = config_read_text(r, s, TEXT_MAX, expected);
 	char normal[TEXT_MAX + 2];
 	int n = HTTP_PATH_BAD;

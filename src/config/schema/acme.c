@@ -1,6 +1,7 @@
 #include "config/schema/acme.h"
 
 #include "base/hostname.h"
+#include "config/reader/placement.h"
 #include "config/schema/listener.h"
 #include "revision/admin_key.h"
 #include "seal/ring.h"
@@ -19,7 +20,7 @@ enum { URL_MAX = 1024, WORD_MAX = 255, RESOLVERS_MAX = 8, PROPAGATION_MAX_MS = 6
 #define PRODUCTION "https://acme-v02.api.letsencrypt.org/directory"
 #define STAGING "https://acme-staging-v02.api.letsencrypt.org/directory"
 #define TOS_EXPECTED "true, to accept the certificate authority's terms of service"
-#define NAMES_EXPECTED "true, or a list of names such as [\"example.org\", \"*.example.org\"]"
+#define NAMES_EXPECTED "true, or a list of names"
 
 static const struct config_word challenge_words[] = {
 	{"http-01", ACME_HTTP_01},
@@ -120,7 +121,8 @@ void config_read_acme_use(struct config_reader *r, const config_setting_t *s, vo
 	bool is_on = false;
 
 	if (config_setting_is_group(s)) {
-		config_error_found(r, s, NAMES_EXPECTED);
+		config_error_needs(r, CONFIG_ERROR, s, "acme",
+			"takes true or a list of names here; the group belongs");
 		return;
 	}
 	if (!is_list(s) && !(text && strchr(text, '.'))) {
@@ -182,8 +184,7 @@ static bool is_api_url(const char *text)
 
 static void read_resolver(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	static const char expected[] =
-		"an IP address with an optional port, such as \"1.1.1.1:53\"";
+	static const char expected[] = "an IP address with an optional port";
 	const char *text = config_read_text(r, s, WORD_MAX, expected);
 	struct addr a;
 
@@ -254,15 +255,14 @@ static const struct config_key dns_keys[] = {
 	CONFIG_KEY("provider", CONFIG_CHOICE, config_acme_dns, provider, .words = provider_words,
 		.required = true, .expected = "\"cloudflare\" or \"exec\""),
 	CONFIG_KEY_OWN("token_file", config_acme_dns, token_file, read_secret_file),
-	CONFIG_KEY_TEXT("api_url", config_acme_dns, api_url, URL_MAX, is_api_url,
-		"a URL such as \"https://api.cloudflare.com/client/v4\""),
+	CONFIG_KEY_TEXT("api_url", config_acme_dns, api_url, URL_MAX, is_api_url, "a URL"),
 	CONFIG_KEY_OWN("program", config_acme_dns, program, read_program),
 	{.name = "nameservers",
 		.old_name = "resolvers",
 		.type = CONFIG_LIST,
 		.read = read_resolver,
 		.max = RESOLVERS_MAX,
-		.expected = "a list of DNS servers such as [\"1.1.1.1\"]",
+		.expected = "a list of DNS servers",
 		CONFIG_ELEMENTS(config_acme_dns, resolvers, n_resolvers)},
 	CONFIG_KEY_DURATION("propagation_timeout", config_acme_dns, propagation_timeout_ms, 0,
 		PROPAGATION_MAX_MS),
@@ -281,8 +281,7 @@ static const struct config_key eab_keys[] = {
 };
 
 static const struct config_key acme_keys[] = {
-	CONFIG_KEY_TEXT("email", config_acme, email, WORD_MAX, is_email,
-		"one address such as \"ops@example.org\""),
+	CONFIG_KEY_TEXT("email", config_acme, email, WORD_MAX, is_email, "one address"),
 	CONFIG_KEY("agree_tos", CONFIG_FLAG, config_acme, agree_tos, .expected = TOS_EXPECTED),
 	CONFIG_KEY_OWN(
 		"directory", config_acme, directory, read_directory, .print = config_show_string),
@@ -352,8 +351,7 @@ void config_read_acme(struct config_reader *r, const config_setting_t *s, void *
 	else if (dns)
 		check_provider(r, dns, &acme->dns);
 	else if (acme->challenge == ACME_DNS_01)
-		config_error_missing(r, s, "dns",
-			"a group such as { provider = \"cloudflare\"; token_file = \"FILE\"; }");
+		config_error_missing(r, s, "dns", "a group");
 }
 
 /* --- cluster.tls_keys --- */
@@ -397,8 +395,7 @@ void config_read_tls_keys(struct config_reader *r, const config_setting_t *s, vo
 	bool is_shared;
 
 	set->keys = keys;
-	config_read_path(
-		r, s, PATH_MAX - 1, "a key file such as \"/etc/aegislb/tls.key\"", &set->path);
+	config_read_path(r, s, PATH_MAX - 1, "a key file", &set->path);
 	if (!set->path)
 		return;
 	if (is_same_file(r)) {

@@ -141,8 +141,7 @@ static void read_range(struct config_reader *r, const config_setting_t *s, const
 	unsigned long port = last[strspn(last, "0123456789")] ? 0 : strtoul(last, NULL, 10);
 
 	if (port < bind->addr.port || port > UINT16_MAX)
-		config_error_found(
-			r, s, "an ascending range of ports up to 65535, such as \"*:30000-30099\"");
+		config_error_found(r, s, "an ascending range of ports up to 65535");
 	else
 		bind->extra_ports = (uint16_t)(port - bind->addr.port);
 }
@@ -167,7 +166,8 @@ void config_read_url_addr(struct config_reader *r, const config_setting_t *s, co
 	const char *scheme, unsigned default_port, struct addr *to, struct config_hostname *name)
 {
 	if (text && strchr(text, '@')) {
-		config_error(r, s, "an address cannot contain a user name or password");
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
+			"an address cannot contain a user name or password");
 		return;
 	}
 	if (text && has_prefix(text, scheme)) {
@@ -217,8 +217,7 @@ const char *config_node_text(struct config_reader *r, const config_setting_t *s)
 
 void config_read_peer_addr(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	parse_address(r, s, config_node_text(r, s), false,
-		"a node's address such as \"10.10.10.11:7946\"", to);
+	parse_address(r, s, config_node_text(r, s), false, "a node's address", to);
 }
 
 void config_read_node_addr(struct config_reader *r, const config_setting_t *s, void *to)

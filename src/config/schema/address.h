@@ -26,8 +26,7 @@ const char *config_node_text(struct config_reader *r, const config_setting_t *s)
 void config_read_peer_addr(struct config_reader *r, const config_setting_t *s, void *to);
 
 /* Reads this node's cluster address into a struct addr. */
-#define CONFIG_NODE_EXPECTED                                                                       \
-	"the address at which the other nodes reach this one, such as \"10.10.10.10:7946\""
+#define CONFIG_NODE_EXPECTED "the address at which the other nodes reach this one"
 void config_read_node_addr(struct config_reader *r, const config_setting_t *s, void *to);
 
 /* Compares two addresses without their ports. An unset address equals nothing. */
@@ -38,24 +37,23 @@ void config_read_prefix(struct config_reader *r, const config_setting_t *s, void
 
 /* A table row for a list of networks. The count goes to the member n_ARRAY. */
 enum { CONFIG_PREFIXES_MAX = 1024 };
-#define CONFIG_KEY_NETWORKS(key, struct_type, array, example, ...)                                 \
+#define CONFIG_KEY_NETWORKS(key, struct_type, array, ...)                                          \
 	{                                                                                          \
 		.name = key, .type = CONFIG_LIST, .read = config_read_prefix,                      \
-		.max = CONFIG_PREFIXES_MAX,                                                        \
-		.expected = "a list of networks such as [\"" example "\"]",                        \
+		.max = CONFIG_PREFIXES_MAX, .expected = "a list of networks",                      \
 		CONFIG_ELEMENTS(struct_type, array, n_##array), __VA_ARGS__                        \
 	}
 
 /* Likewise for `allow` and `deny`, which may list a country. The member ARRAY_set gets a struct addr_set. */
 enum { CONFIG_ACCESS_LIST_MAX = 200000 };
 const void *config_index_networks(struct arena *a, const void *networks, size_t n);
-#define CONFIG_KEY_ACCESS_LIST(key, struct_type, array, example, ...)                              \
+#define CONFIG_KEY_ACCESS_LIST(key, struct_type, array, ...)                                       \
 	{                                                                                          \
 		.name = key, .type = CONFIG_LIST, .read = config_read_prefix,                      \
 		.max = CONFIG_ACCESS_LIST_MAX, .index = config_index_networks,                     \
 		.index_offset = offsetof(struct struct_type, array##_set),                         \
-		.expected = "a list of networks such as [\"" example "\"]",                        \
-		CONFIG_ELEMENTS(struct_type, array, n_##array), __VA_ARGS__                        \
+		.expected = "a list of networks", CONFIG_ELEMENTS(struct_type, array, n_##array),  \
+		__VA_ARGS__                                                                        \
 	}
 
 /* Reads a list of networks and the word "cluster" into a struct config_listener. */

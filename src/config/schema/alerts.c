@@ -77,7 +77,8 @@ static void read_url(struct config_reader *r, const config_setting_t *s, void *t
 	if (text && is_url(text))
 		*(const char **)to = arena_strdup(r->arena, text);
 	else
-		config_error(r, s, "expected " URL_EXPECTED);
+		config_error_as(
+			r, CONFIG_ERROR, s, config_example(r, s, NULL), "expected " URL_EXPECTED);
 }
 
 /* --- the files of a target --- */
@@ -194,8 +195,7 @@ static void read_phone_number_id(struct config_reader *r, const config_setting_t
 	if (consists_of(text, DIGITS))
 		*(const char **)to = arena_strdup(r->arena, text);
 	else
-		config_error_found(
-			r, s, "the id of the sending number, such as \"106540352242922\"");
+		config_error_found(r, s, "the id of the sending number");
 }
 
 static void read_recipient(struct config_reader *r, const config_setting_t *s, void *to)
@@ -205,7 +205,7 @@ static void read_recipient(struct config_reader *r, const config_setting_t *s, v
 	if (consists_of(text, DIGITS "+-() ") && strpbrk(text, DIGITS))
 		*(const char **)to = arena_strdup(r->arena, text);
 	else
-		config_error_found(r, s, "one phone number such as \"+15555550100\"");
+		config_error_found(r, s, "one phone number");
 }
 
 static void read_word(struct config_reader *r, const config_setting_t *s, void *to)
@@ -250,7 +250,7 @@ static const struct {
 	const char *expected;
 } type_keys[] = {
 	{"token_file", WEBHOOK | TELEGRAM | WHATSAPP, TELEGRAM | WHATSAPP, "a file with the token"},
-	{"chat_id", TELEGRAM, TELEGRAM, "a chat id such as \"-1001234567890\""},
+	{"chat_id", TELEGRAM, TELEGRAM, "a chat id"},
 	{"phone_number_id", WHATSAPP, WHATSAPP, "the id of the sending number"},
 	{"to", WHATSAPP, WHATSAPP, "the recipient's phone number"},
 	{"template", WHATSAPP, WHATSAPP,
@@ -305,7 +305,7 @@ static const struct config_key alerts_keys[] = {
 		.read = read_target,
 		.min = 1,
 		.max = CONFIG_ALERT_TARGETS_MAX,
-		.expected = "a list such as ( { type = \"webhook\"; url = \"https://…\"; } )",
+		.expected = "a list of groups",
 		CONFIG_ELEMENTS(config_alerts, targets, n_targets)},
 	{0},
 };

@@ -9,9 +9,8 @@
 
 enum { PASSWORD_MAX = 80 }; /* TCP_MD5SIG_MAXKEYLEN */
 
-#define AS_EXPECTED "an AS number such as 65001"
-#define INTERFACE_EXPECTED                                                                         \
-	"a name for a new interface such as \"aegislb0\": letters, digits, '-' and '_'"
+#define AS_EXPECTED "an AS number"
+#define INTERFACE_EXPECTED "a name for a new interface: letters, digits, '-' and '_'"
 
 bool config_is_anycast(const struct config_anycast *anycast, const struct addr *a)
 {
@@ -26,7 +25,7 @@ bool config_is_anycast(const struct config_anycast *anycast, const struct addr *
 /* Also accepts the /32 or /128 with which the address appears in a routing table. */
 static void read_address(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	static const char expected[] = "a single routable address such as \"192.0.2.1\"";
+	static const char expected[] = "a single routable address";
 	const char *text = config_setting_get_string(s);
 	bool has_length = text && strchr(text, '/');
 	struct addr_prefix p = {0};
@@ -51,7 +50,7 @@ static void read_router_id(struct config_reader *r, const config_setting_t *s, v
 
 	config_read_ip(r, s, id);
 	if (id->family == AF_INET6)
-		config_error_found(r, s, "an IPv4 address such as \"10.10.10.10\"");
+		config_error_found(r, s, "an IPv4 address");
 }
 
 static bool is_interface(const char *name)
@@ -85,7 +84,7 @@ static void read_password_file(struct config_reader *r, const config_setting_t *
 
 static const struct config_key neighbor_keys[] = {
 	CONFIG_KEY("address", CONFIG_OWN, config_neighbor, address, .read = read_address,
-		.required = true, .expected = "the router's address such as \"10.10.10.1\""),
+		.required = true, .expected = "the router's address"),
 	CONFIG_KEY("as", CONFIG_NUMBER, config_neighbor, as, .min = 1, .max = UINT32_MAX - 1,
 		.required = true, .expected = AS_EXPECTED),
 	CONFIG_KEY_OWN("local_address", config_neighbor, local_address, read_address),
@@ -119,7 +118,7 @@ const struct config_key config_anycast_keys[] = {
 		.required = true,
 		.min = 1,
 		.max = CONFIG_ANYCAST_MAX,
-		.expected = "a list of addresses such as [\"192.0.2.1\"]",
+		.expected = "a list of addresses",
 		CONFIG_ELEMENTS(config_anycast, addresses, n_addresses)},
 	CONFIG_KEY("local_as", CONFIG_NUMBER, config_anycast, local_as, .min = 1,
 		.max = UINT32_MAX - 1, .required = true, .expected = AS_EXPECTED),
@@ -129,8 +128,7 @@ const struct config_key config_anycast_keys[] = {
 		.required = true,
 		.min = 1,
 		.max = CONFIG_NEIGHBORS_MAX,
-		.expected =
-			"a list of routers such as ( { address = \"10.10.10.1\"; as = 65000; } )",
+		.expected = "a list of routers",
 		CONFIG_ELEMENTS(config_anycast, neighbors, n_neighbors)},
 	CONFIG_KEY_OWN("router_id", config_anycast, router_id, read_router_id),
 	CONFIG_KEY_DURATION("bfd_interval", config_anycast, bfd_interval_ms, 10, 10000),

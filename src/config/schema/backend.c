@@ -103,13 +103,13 @@ static const struct config_key server_keys[] = {
 	{.name = "name",
 		.type = CONFIG_NAME,
 		.required = true,
-		.expected = "a name such as \"aegis-01\"",
+		.expected = "a name",
 		CONFIG_MEMBER(config_server, name)},
 	{.name = "address",
 		.type = CONFIG_OWN,
 		.read = config_read_server_addr,
 		.required = true,
-		.expected = "an address and a port such as \"10.10.10.103:443\""},
+		.expected = "an address and a port"},
 	CONFIG_KEY_NUMBER("weight", config_server, weight, 0, 256),
 	CONFIG_KEY_NUMBER("max_connections", config_server, max_connections, 0, 1000000000,
 		.can_be_off = true),
@@ -134,8 +134,7 @@ static const struct config_word same_site_words[] = {
 	{0},
 };
 
-#define COOKIE_EXPECTED                                                                            \
-	"the name of a cookie such as \"aegis\": letters, digits and !#$%&'*+-.^_`|~, at most 64"
+#define COOKIE_EXPECTED "the name of a cookie: letters, digits and !#$%&'*+-.^_`|~, at most 64"
 
 static bool is_cookie_name(const char *name)
 {
@@ -153,8 +152,8 @@ static const struct config_key sticky_keys[] = {
 		.required = true),
 	CONFIG_KEY_TIMEOUT("max_age", config_sticky, max_age_ms, CONFIG_DURATION_MAX_MS),
 	CONFIG_KEY_CHOICE("same_site", config_sticky, same_site, same_site_words),
-	CONFIG_KEY_TEXT("attributes", config_sticky, attributes, 256, is_header_text,
-		"cookie attributes such as \"Path=/; Secure\""),
+	CONFIG_KEY_TEXT(
+		"attributes", config_sticky, attributes, 256, is_header_text, "cookie attributes"),
 	CONFIG_KEY("private", CONFIG_FLAG, config_sticky, is_private),
 	{0},
 };
@@ -172,13 +171,13 @@ static const struct config_key queue_keys[] = {
 	{0},
 };
 
-#define SERVERS_EXPECTED "a list of servers such as [\"10.10.10.103:443\"]"
+#define SERVERS_EXPECTED "a list of servers"
 
 static const struct config_key backend_keys[] = {
 	{.name = "name",
 		.type = CONFIG_NAME,
 		.required = true,
-		.expected = "a name such as \"aegis\"",
+		.expected = "a name",
 		CONFIG_MEMBER(config_backend, name)},
 	CONFIG_KEY_CHOICE("balance", config_backend, balance, balance_words),
 	CONFIG_KEY_CHOICE("backups", config_backend, backups, backups_words),
@@ -191,7 +190,7 @@ static const struct config_key backend_keys[] = {
 		.read = config_read_ip,
 		.file_only = true,
 		.max = CONFIG_SOURCES_MAX,
-		.expected = "a list of this machine's addresses such as [\"10.10.10.20\"]",
+		.expected = "a list of this machine's addresses",
 		CONFIG_ELEMENTS(config_backend, source.all, source.n)},
 	CONFIG_KEY_NUMBER("retries", config_backend, retries, 0, 10),
 	{.name = "retry_on",
@@ -199,7 +198,7 @@ static const struct config_key backend_keys[] = {
 		.read = read_retry_status,
 		.can_be_off = true,
 		.max = RETRY_ON_MAX,
-		.expected = "a list of statuses such as [502, 503]",
+		.expected = "a list of statuses",
 		CONFIG_ELEMENTS(config_backend, retry_on, n_retry_on)},
 	CONFIG_KEY_OWN("tcp_keepalive", config_backend, tcp_keepalive, config_read_keepalive),
 	CONFIG_KEY_CHOICE("on_primary_up", config_backend, on_primary_up, on_primary_up_words),

@@ -6,7 +6,7 @@
 #include "config/reader/keys.h"
 
 enum { CONFIG_BACKENDS_MAX = 4096 };
-#define CONFIG_BACKENDS_EXPECTED "a list of backends: backends = ( { ... } );"
+#define CONFIG_BACKENDS_EXPECTED "a list of backends"
 
 extern const struct config_backend config_backend_defaults;
 

@@ -9,7 +9,7 @@
 
 static void read_host(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	config_read_host_name(r, s, "a host name such as \"example.org\"", to);
+	config_read_host_name(r, s, "a host name", to);
 }
 
 static const struct config_key entry_keys[] = {
@@ -20,7 +20,7 @@ static const struct config_key entry_keys[] = {
 		.type = CONFIG_LIST,
 		.read = read_host,
 		.max = CONFIG_HOST_NAMES_MAX,
-		.expected = "a list of host names such as [\"example.org\"]",
+		.expected = "a list of host names",
 		CONFIG_ELEMENTS(config_certificate, hosts.names, hosts.n)},
 	{0},
 };

@@ -7,8 +7,7 @@
 
 #define CONFIG_CERTIFICATE_EXPECTED                                                                \
 	"the path of a PEM file or directory, or { certificate = \"FILE\"; key = \"FILE\"; }"
-#define CONFIG_CERTIFICATES_EXPECTED                                                               \
-	"a list of PEM files and folders such as [\"/etc/aegislb/certs\"]"
+#define CONFIG_CERTIFICATES_EXPECTED "a list of PEM files and folders"
 
 /* One entry as written. */
 struct config_certificate {

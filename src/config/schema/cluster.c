@@ -1,6 +1,7 @@
 /* Reads the `cluster` group. */
 #include "config/schema/groups.h"
 
+#include "config/reader/placement.h"
 #include "config/schema/acme.h"
 #include "config/schema/address.h"
 #include "config/schema/dns.h"
@@ -43,7 +44,7 @@ static const struct config_word node_names_words[] = {
 
 /* --- VIPs --- */
 
-#define INTERFACE_EXPECTED "the name of an interface such as \"eth0\""
+#define INTERFACE_EXPECTED "the name of an interface"
 #define PREEMPT_EXPECTED "a duration such as \"5s\", or \"off\""
 
 static void read_vip_address(struct config_reader *r, const config_setting_t *s, void *to)
@@ -102,7 +103,7 @@ static const struct config_key vip_keys[] = {
 		.type = CONFIG_OWN,
 		.read = read_vip_address,
 		.required = true,
-		.expected = "an address with a prefix length such as \"10.10.10.100/24\""},
+		.expected = "an address with a prefix length"},
 	{.name = "interface",
 		.type = CONFIG_OWN,
 		.read = read_interface,
@@ -176,7 +177,7 @@ static void read_vip(struct config_reader *r, const config_setting_t *s, void *t
 
 static void read_notify(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	static const char expected[] = "an executable such as \"/etc/aegislb/notify\"";
+	static const char expected[] = "an executable";
 	const char *file = NULL;
 	struct stat st;
 
@@ -210,8 +211,7 @@ static void read_keys(struct config_reader *r, const config_setting_t *s, void *
 	const char **file = to;
 
 	*file = NULL;
-	config_read_path(
-		r, s, FILE_NAME_MAX, "a key file such as \"/etc/aegislb/cluster.key\"", file);
+	config_read_path(r, s, FILE_NAME_MAX, "a key file", file);
 	if (*file)
 		check_keys(r, s, *file,
 			"expected a file with mode 0600 that holds the output of aegislb --genkey");
@@ -274,7 +274,7 @@ const struct config_key config_cluster_keys[] = {
 		.type = CONFIG_LIST,
 		.read = config_read_peer,
 		.max = PEERS_MAX,
-		.expected = "a list of other nodes' addresses such as [\"10.10.10.11:7946\"]",
+		.expected = "a list of other nodes' addresses",
 		CONFIG_ELEMENTS(config_cluster, peers, n_peers)},
 	{.name = "keys",
 		.type = CONFIG_OWN,
@@ -295,7 +295,7 @@ const struct config_key config_cluster_keys[] = {
 		.type = CONFIG_LIST,
 		.read = read_vip,
 		.max = ELECT_VIPS_MAX,
-		.expected = "a list of VIPs such as [\"10.10.10.100/24\"]",
+		.expected = "a list of VIPs",
 		.applied_by = CONFIG_BY_RESTART,
 		.show = show_vips,
 		CONFIG_ELEMENTS(config_cluster, vips, n_vips)},
@@ -306,7 +306,7 @@ const struct config_key config_cluster_keys[] = {
 		.type = CONFIG_LIST,
 		.read = config_read_track,
 		.max = CONFIG_TRACKS_MAX,
-		.expected = "a list of commands such as ( { command = \"pidof nginx\"; } )",
+		.expected = "a list of commands",
 		CONFIG_ELEMENTS(config_cluster, tracks, n_tracks)},
 	CONFIG_KEY_CHOICE("node_names", config_cluster, node_names, node_names_words),
 	CONFIG_KEY_OWN(
@@ -574,7 +574,8 @@ void config_read_cluster(struct config_reader *r, const config_setting_t *s, voi
 	apply_advertise(r, s, c);
 	check_vips(r, s, c);
 	if (c->n_tracks > 0 && c->n_vips == 0)
-		config_error(r, config_setting_get_member(s, "track"), "needs cluster.vips");
+		config_error_needs(r, CONFIG_ERROR, config_setting_get_member(s, "track"),
+			"cluster.vips", "needs cluster.vips");
 	if (c->spread_vips && c->n_vips < 2)
 		config_warning(r, config_setting_get_member(s, "spread_vips"),
 			"has no effect with fewer than two VIPs");

@@ -112,7 +112,7 @@ static void read_search(struct config_reader *r, const config_setting_t *s, void
 	if (text && normalize(span_str(text), normal))
 		*(const char **)to = arena_strdup(r->arena, normal);
 	else
-		config_error_found(r, s, "a domain such as \"example.com\"");
+		config_error_found(r, s, "a domain");
 }
 
 static const struct config_word family_words[] = {
@@ -128,14 +128,14 @@ static const struct config_key dns_keys[] = {
 		.read = read_nameserver,
 		.min = 1,
 		.max = CONFIG_NAMESERVERS_MAX,
-		.expected = "a list of IP addresses such as [\"10.10.10.1\"]",
+		.expected = "a list of IP addresses",
 		CONFIG_ELEMENTS(config_dns, nameservers, n_nameservers)},
 	{.name = "search",
 		.type = CONFIG_LIST,
 		.read = read_search,
 		.min = 1,
 		.max = CONFIG_SEARCH_MAX,
-		.expected = "a list of domains such as [\"example.com\"]",
+		.expected = "a list of domains",
 		CONFIG_ELEMENTS(config_dns, search, n_search)},
 	CONFIG_KEY_CHOICE("family", config_dns, family, family_words),
 	CONFIG_KEY_DURATION("timeout", config_dns, timeout_ms, 250, 5000),

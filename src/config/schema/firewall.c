@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-#define PORT_EXPECTED "a port from 1 to 65535, or a range such as \"60000-61000\""
+#define PORT_EXPECTED "a port from 1 to 65535, or a range"
 
 enum { SSH_PORTS_MAX = 16, PORTS_MAX = 256 };
 
@@ -66,8 +66,7 @@ static const struct config_key port_keys[] = {
 	CONFIG_KEY("port", CONFIG_OWN, config_firewall_port, ports, .read = read_ports,
 		.required = true, .expected = PORT_EXPECTED),
 	CONFIG_KEY_CHOICE("protocol", config_firewall_port, protocols, protocol_words),
-	CONFIG_KEY_NETWORKS(
-		"allow", config_firewall_port, from, "100.64.0.0/10", .min = 1, .old_name = "from"),
+	CONFIG_KEY_NETWORKS("allow", config_firewall_port, from, .min = 1, .old_name = "from"),
 	{0},
 };
 
@@ -83,22 +82,22 @@ static void read_port(struct config_reader *r, const config_setting_t *s, void *
 }
 
 static const struct config_key firewall_keys[] = {
-	CONFIG_KEY_NETWORKS("admin", config_firewall, admin, "100.64.0.0/10", .min = 1),
+	CONFIG_KEY_NETWORKS("admin", config_firewall, admin, .min = 1),
 	{.name = "ssh_ports",
 		.type = CONFIG_LIST,
 		.read = read_ports,
 		.min = 1,
 		.max = SSH_PORTS_MAX,
-		.expected = "a list of ports such as [22]",
+		.expected = "a list of ports",
 		CONFIG_ELEMENTS(config_firewall, ssh_ports, n_ssh_ports)},
-	CONFIG_KEY_NETWORKS("balancers", config_firewall, balancers, "10.10.10.10"),
-	CONFIG_KEY_NETWORKS("members", config_firewall, members, "10.10.10.0/24", .min = 1),
-	CONFIG_KEY_NETWORKS("docker", config_firewall, docker, "172.16.0.0/12"),
+	CONFIG_KEY_NETWORKS("balancers", config_firewall, balancers),
+	CONFIG_KEY_NETWORKS("members", config_firewall, members, .min = 1),
+	CONFIG_KEY_NETWORKS("docker", config_firewall, docker),
 	{.name = "ports",
 		.type = CONFIG_LIST,
 		.read = read_port,
 		.max = PORTS_MAX,
-		.expected = "a list such as ( { port = 51820; protocol = \"udp\"; } )",
+		.expected = "a list of groups",
 		CONFIG_ELEMENTS(config_firewall, ports, n_ports)},
 	CONFIG_KEY("tailscale", CONFIG_FLAG, config_firewall, tailscale),
 	CONFIG_KEY("synproxy", CONFIG_FLAG, config_firewall, synproxy),

@@ -3,6 +3,7 @@
 
 #include "base/list.h"
 #include "config/handshake.h"
+#include "config/reader/placement.h"
 #include "config/value.h"
 #include "health/mysql.h"
 #include "http/bytes.h"
@@ -26,7 +27,8 @@ static void check_request(
 
 	if (h->contains.n > 0 && text_eq(h->method, "HEAD"))
 		config_error(r, config_setting_get_member(s, "method"),
-			"a response to HEAD has no body for expect_body to match");
+			"a response to HEAD has no body for expect_body to match; remove one of "
+			"the two keys");
 	for (size_t i = 0; i < h->n_headers; i++)
 		n += strlen(h->headers[i].name) + strlen(h->headers[i].value);
 	if (n > HEADER_BYTES_MAX)
@@ -82,8 +84,8 @@ static const char *show_type(const void *health, char buf[CONFIG_SHOW_MAX])
 	return config_show_string(&((const struct config_health *)health)->type, buf);
 }
 
-#define HEALTH_PATH_EXPECTED "a path such as \"/health\""
-#define HEALTH_HOST_EXPECTED "a host name such as \"example.com\""
+#define HEALTH_PATH_EXPECTED "a path"
+#define HEALTH_HOST_EXPECTED "a host name"
 #define HEALTH_CA_EXPECTED "a PEM file of CA certificates"
 
 /* The path goes into the request line unchanged. */
@@ -189,8 +191,8 @@ static void read_expect(struct config_reader *r, const config_setting_t *s, void
 	if (text && config_status_range(text, to))
 		return;
 	if (config_setting_get_member(config_setting_parent(s), "send"))
-		config_error(
-			r, s, "takes HTTP statuses; use expect_reply to match the reply to send");
+		config_error_needs(r, CONFIG_ERROR, s, "backends.health.expect_reply",
+			"takes HTTP statuses; use expect_reply to match the reply to send");
 	else
 		config_error_found(r, s,
 			"a status or a range from 100 to 599, such as \"200\" or \"200-299\"");
@@ -233,7 +235,7 @@ static void read_user(struct config_reader *r, const config_setting_t *s, void *
 	memcpy(to, &user, sizeof(user));
 }
 
-#define NAME_EXPECTED "a header name such as \"Authorization\""
+#define NAME_EXPECTED "a header name"
 #define VALUE_EXPECTED "a header value on one line"
 
 static void read_header_name(struct config_reader *r, const config_setting_t *s, void *to)
@@ -253,7 +255,8 @@ static void read_header_value(struct config_reader *r, const config_setting_t *s
 	const char *value = config_read_text(r, s, HEADER_BYTES_MAX, VALUE_EXPECTED);
 
 	if (value && !http_is_text(span_str(value)))
-		config_error(r, s, "contains a control character; expected " VALUE_EXPECTED);
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
+			"contains a control character; expected " VALUE_EXPECTED);
 	memcpy(to, &value, sizeof(value));
 }
 
@@ -275,7 +278,8 @@ static void set_data(
 	struct config_reader *r, const config_setting_t *s, struct span *to, struct span data)
 {
 	if (data.n == 0)
-		config_error(r, s, "must not be empty");
+		config_error_as(
+			r, CONFIG_ERROR, s, config_example(r, s, NULL), "must not be empty");
 	else if (to->n > 0)
 		config_error(r, s,
 			"conflicts with another key: a check sends one string and expects one");
@@ -292,7 +296,7 @@ static void read_data(struct config_reader *r, const config_setting_t *s, void *
 
 static void read_hex(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	static const char expected[] = "at most 2048 bytes in hexadecimal, such as \"00 1f ff\"";
+	static const char expected[] = "at most 2048 bytes in hexadecimal";
 	const char *text = config_read_text(r, s, 3 * (size_t)DATA_MAX, expected);
 	uint8_t *bytes = arena_alloc(r->arena, DATA_MAX);
 	size_t n;
@@ -323,7 +327,7 @@ static const struct config_key health_keys[] = {
 		.print = config_show_status_range,
 		.min = 1,
 		.max = EXPECT_MAX,
-		.expected = "a list of statuses such as [\"200-299\"]",
+		.expected = "a list of statuses",
 		CONFIG_ELEMENTS(config_health, expect, n_expect)},
 	CONFIG_KEY_DURATION("interval", config_health, interval_ms, 10, CONFIG_DAY_MS),
 	CONFIG_KEY_DURATION(
@@ -340,7 +344,7 @@ static const struct config_key health_keys[] = {
 		.type = CONFIG_LIST,
 		.read = read_header,
 		.max = CONFIG_HEALTH_HEADERS_MAX,
-		.expected = "a list of headers such as ( { name = \"X-Check\"; value = \"1\"; } )",
+		.expected = "a list of headers",
 		CONFIG_ELEMENTS(config_health, headers, n_headers)},
 	CONFIG_KEY_OWN("body", config_health, send, read_data),
 	CONFIG_KEY_OWN("expect_body", config_health, contains, read_data),
@@ -388,10 +392,13 @@ static void report_unused(
 			const config_setting_t *key = config_setting_get_member(s, *k);
 
 			if (key && uses[i].is_error)
-				config_error(
-					r, key, "needs type = %s", types_with(r, uses[i].steps));
+				config_error_as(r, CONFIG_ERROR, key, config_example(r, key, NULL),
+					"needs type = %s", types_with(r, uses[i].steps));
 			else if (key)
-				config_warning(r, key, "has no effect with type = \"%s\"", h->type);
+				config_warning(r, key,
+					"has no effect with type = \"%s\"; remove it, or set type "
+					"= %s",
+					h->type, types_with(r, uses[i].steps));
 		}
 	}
 }

@@ -4,6 +4,7 @@
 
 #include "base/bug.h"
 #include "config/routing/prefix_index.h"
+#include "config/sites/ports.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -64,7 +65,7 @@ static void append_route(
 	if (first < d->n) {
 		config_error(ds->reader, s,
 			"%s with the path \"%s\" is already routed by routes[%u] (line %d%s); each "
-			"%s must be unique",
+			"%s must be unique, so merge the two or give this one another path",
 			d->name ? d->name : "any host", path[0] ? path : "/", d->routes[first],
 			l->routes[d->routes[first]].line, l->routes[d->routes[first]].of_file,
 			r->match ? "host, path and match" : "host and path");
@@ -89,7 +90,8 @@ static void add_pattern(
 	if (status == HOSTMATCH_ADDED)
 		draft_new(ds, pattern);
 	else if (status != HOSTMATCH_DUPLICATE) {
-		config_error_why(ds->reader, s, hostmatch_strerror(status), NAME_EXPECTED);
+		if (!config_refuse_url_as_host(ds->reader, s))
+			config_error_why(ds->reader, s, hostmatch_strerror(status), NAME_EXPECTED);
 		return;
 	}
 	BUG_ON(!ds->all);

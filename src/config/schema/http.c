@@ -5,6 +5,7 @@
 #include "config/forms/redirect.h"
 #include "config/middleware/group.h"
 #include "config/reader/misspelt.h"
+#include "config/reader/placement.h"
 #include "config/routing/keys.h"
 #include "config/routing/stars.h"
 #include "config/schema/acme.h"
@@ -80,8 +81,7 @@ static const struct config_key redirect_keys[] = {
 	CONFIG_KEY_TEXT("host", config_redirect, host, TEXT_MAX, is_authority,
 		"a host name, optionally with a port, such as \"example.com\" or "
 		"\"example.com:8443\""),
-	CONFIG_KEY_TEXT("path", config_redirect, path, TEXT_MAX, is_path,
-		"a path such as \"/new\", without query"),
+	CONFIG_KEY_TEXT("path", config_redirect, path, TEXT_MAX, is_path, "a path, without query"),
 	CONFIG_KEY_OWN("status", config_redirect, status, config_read_redirect_status,
 		.print = config_show_status),
 	{0},
@@ -110,7 +110,8 @@ static void read_redirect(struct config_reader *r, const config_setting_t *s, vo
 	config_read_group(r, s, redirect_keys, redirect);
 	if (r->errors->n_errors == errors && !redirect->scheme && !redirect->host &&
 		!redirect->path)
-		config_error(r, s, "has no target; expected scheme, host or path");
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
+			"has no target; expected scheme, host or path");
 }
 
 /* Fills the struct config_respond. */
@@ -135,7 +136,7 @@ static const struct config_key respond_keys[] = {
 		.file_only = true,
 		.min = 1,
 		.max = HEALTHY_IF_MAX,
-		.expected = "a list of backends such as [\"dashboard\"]",
+		.expected = "a list of backends",
 		CONFIG_ELEMENTS(config_respond, healthy_if, n_healthy_if)},
 	CONFIG_KEY("status_page", CONFIG_FLAG, config_respond, status_page, .file_only = true,
 		.hides_default = true),
@@ -160,12 +161,11 @@ static void read_respond(struct config_reader *r, const config_setting_t *s, voi
 	else
 		return;
 	if (config_setting_length(s) > 1)
-		config_error(r, s, "%s cannot be combined with other keys",
+		config_error(r, s, "%s cannot be combined with other keys; remove them",
 			route->action == ACTION_HEALTH ? "healthy_if" : "status_page");
 	if (route->action == ACTION_STATUS && r->config->status.n_http_binds == 0)
-		config_error(r, s,
-			"status_page needs the HTTP status server; add status = { http = { bind = "
-			"[\"127.0.0.1:8081\"]; }; }");
+		config_error_needs(r, CONFIG_UNDEFINED, s, "status.http",
+			"status_page needs the HTTP status server, so add it");
 }
 
 static void read_host(struct config_reader *r, const config_setting_t *s, void *to)
@@ -245,8 +245,7 @@ static const struct config_key route_keys[] = {
 		.read = read_host,
 		.min = 1,
 		.max = CONFIG_HOST_NAMES_MAX,
-		.expected = "a list of names such as [\"example.com\", \"*.example.com\"]; without "
-			    "host a route matches any name",
+		.expected = "a list of names; without host a route matches any name",
 		CONFIG_ELEMENTS(config_route, names, n_names)},
 	CONFIG_ROUTING_KEYS,
 	{.name = "paths", .type = CONFIG_OWN, .read = config_read_paths, .file_only = true},
@@ -293,13 +292,15 @@ static bool check_action(struct config_reader *r, const config_setting_t *s)
 		is_misspelt |= config_is_misspelt(r, s, actions[i]);
 	}
 	if (n > 1)
-		config_error(r, s, "has both %s and %s; expected %s", found[0], found[1], expected);
+		config_error(r, s, "has both %s and %s; expected %s, so remove one", found[0],
+			found[1], expected);
 	else if (n == 0 && !is_misspelt && config_member(s, "paths"))
 		config_error(r, s,
 			"has no action for the paths that it does not list; add servers, or "
 			"respond = { status = 404; }");
 	else if (n == 0 && !is_misspelt)
-		config_error(r, s, "has no action; expected %s", expected);
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, "servers"),
+			"has no action; expected %s", expected);
 	return n == 1;
 }
 
@@ -344,7 +345,7 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 /* Fills the listener, whose trusted_proxies must have been read. */
 static void read_client_address(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	static const char expected[] = "\"peer\" or a header such as \"header:X-Forwarded-For\"";
+	static const char expected[] = "\"peer\" or a header";
 	const char *text = config_read_text(r, s, TEXT_MAX, expected), *name;
 	struct config_listener *l = to;
 
@@ -354,9 +355,9 @@ static void read_client_address(struct config_reader *r, const config_setting_t 
 	if (!name)
 		config_error_found(r, s, expected);
 	else if (l->n_trusted_proxies == 0)
-		config_error(r, s,
+		config_error_needs(r, CONFIG_ERROR, s, "listeners.trusted_proxies",
 			"needs trusted_proxies, because any client can send this header; list only "
-			"the networks of your proxies, as in trusted_proxies = [\"192.0.2.0/24\"]");
+			"the networks of your proxies");
 	else
 		l->client_address_header = name;
 }
@@ -392,7 +393,7 @@ static void read_forwarded_headers(struct config_reader *r, const config_setting
 		.type = CONFIG_LIST,
 		.read = read_forwarded_name,
 		.max = HTTP_FIELD_IDS,
-		.expected = "a list of headers such as [\"X-Forwarded-For\"]",
+		.expected = "a list of headers",
 		CONFIG_ELEMENTS(chosen, ids, n)};
 	uint32_t *omitted = to;
 
@@ -404,7 +405,7 @@ static void read_forwarded_headers(struct config_reader *r, const config_setting
 }
 
 static const struct config_key listener_keys[] = {
-	CONFIG_LISTENER_KEYS("80"),
+	CONFIG_LISTENER_KEYS,
 	CONFIG_KEY_OWN("rate_limit", config_listener, rate_limit, config_read_http_rate_limit,
 		.can_be_off = true),
 	CONFIG_KEY_GROUP("timeouts", config_listener, timeouts, timeouts_keys, .is_implied = true),
@@ -414,14 +415,13 @@ static const struct config_key listener_keys[] = {
 		.read = read_route,
 		.required = true,
 		.max = CONFIG_ROUTES_MAX,
-		.expected = "a list of routes such as ( { host = [\"example.com\"]; redirect = { "
-			    "scheme = \"https\"; }; } )",
+		.expected = "a list of routes",
 		CONFIG_ELEMENTS(config_listener, routes, n_routes)},
 	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY_PASSTHROUGH("default_backend", "use a route without host"),
 	CONFIG_KEY_PASSTHROUGH("local_hosts", "set it on the listener that leads to this one"),
 	CONFIG_KEY_OWN("tls", config_listener, tls, config_read_tls),
-	CONFIG_KEY_NETWORKS("trusted_proxies", config_listener, trusted_proxies, "10.10.10.0/24"),
+	CONFIG_KEY_NETWORKS("trusted_proxies", config_listener, trusted_proxies),
 	{.name = "client_address", .type = CONFIG_OWN, .read = read_client_address},
 	CONFIG_KEY_OWN(
 		"forwarded_headers", config_listener, omitted_headers, read_forwarded_headers),

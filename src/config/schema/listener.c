@@ -3,6 +3,8 @@
 #include "base/nearest.h"
 #include "config/middleware/group.h"
 #include "config/quic.h"
+#include "config/reader/misspelt.h"
+#include "config/reader/placement.h"
 #include "config/schema/address.h"
 #include "config/schema/backend.h"
 #include "config/schema/groups.h"
@@ -98,9 +100,9 @@ void config_read_http_rate_limit(struct config_reader *r, const config_setting_t
 	config_setting_lookup_string(s, "by", &by);
 	if (config_setting_get_member(s, "requests") ||
 		config_setting_get_member(s, "on_failure") || needs_request(by))
-		config_error(r, s,
-			"a request limit must be set on a route; expected a connection limit such "
-			"as { connections = 200; }");
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
+			"a request limit must be set on a site or route; a listener limits "
+			"connections");
 	else
 		read_rate_limit(r, s, to);
 }
@@ -131,16 +133,27 @@ static void refuse_backend_name(
 {
 	enum { SUGGESTIONS_MAX = 20 }; /* each one compares all names */
 	struct nearest near = nearest_to(name ? name : "");
-	char expected[CONFIG_QUOTED_MAX] = "the name of a backend";
+	const char *servers = config_example(r, config_setting_parent(s), "servers");
 	const struct config *c = r->config;
 
 	for (size_t i = 0; i < c->n_backends && r->errors->n_errors < SUGGESTIONS_MAX; i++)
 		if (c->backends[i].name)
 			nearest_try(&near, c->backends[i].name);
 	if (near.best)
-		snprintf(expected, sizeof(expected), "the name of a backend; did you mean \"%s\"?",
-			near.best);
-	config_error_found(r, s, expected);
+		config_error_as(r, CONFIG_UNDEFINED, s, NULL,
+			"found %s; expected the name of a backend; did you mean \"%s\"?",
+			config_found(r, s), near.best);
+	else if (!name)
+		config_error_found(r, s, "the name of a backend");
+	else if (servers && strchr(name, ':'))
+		config_error_as(r, CONFIG_UNDEFINED, s, servers,
+			"found %s; expected the name of a backend; for an address, use \"servers\"",
+			config_found(r, s));
+	else
+		config_error_as(r, CONFIG_UNDEFINED, s, keydoc_find("backends")->example,
+			"found %s; expected the name of a backend in the top-level list "
+			"\"backends\"",
+			config_found(r, s));
 }
 
 void config_read_backend_name(struct config_reader *r, const config_setting_t *s, void *to)
@@ -190,7 +203,7 @@ static void read_sni_name(struct config_reader *r, const config_setting_t *s, vo
 
 static void read_alpn(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	static const char expected[] = "a protocol name of 1 to 32 bytes, such as \"xmpp-client\"";
+	static const char expected[] = "a protocol name of 1 to 32 bytes";
 	const char *text = config_read_text(r, s, CONFIG_ALPN_NAME_MAX, expected);
 
 	if (text && !text[0])
@@ -205,21 +218,18 @@ static const struct config_key route_keys[] = {
 		.read = read_sni_name,
 		.min = 1,
 		.max = CONFIG_HOST_NAMES_MAX,
-		.expected = "a list of names such as [\"example.com\", \"*.example.com\"]; without "
-			    "sni a route matches any name",
+		.expected = "a list of names; without sni a route matches any name",
 		CONFIG_ELEMENTS(config_route, names, n_names)},
 	{.name = "alpn",
 		.type = CONFIG_LIST,
 		.read = read_alpn,
 		.min = 1,
 		.max = CONFIG_ALPN_MAX,
-		.expected = "a list of protocols such as [\"xmpp-client\"]",
+		.expected = "a list of protocols",
 		CONFIG_ELEMENTS(config_route, alpn, n_alpn)},
 	{.name = "backend",
 		.type = CONFIG_OWN,
 		.read = config_read_backend_name,
-		.required = true,
-		.expected = "the name of a backend",
 		CONFIG_MEMBER(config_route, backend)},
 	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY_OWN("balance", config_route, balance, config_read_route_balance),
@@ -235,8 +245,8 @@ static const struct config_key route_keys[] = {
 	CONFIG_KEY_HTTP("redirect", NULL),
 	CONFIG_KEY_HTTP("respond", NULL),
 	CONFIG_KEY_HTTP("hsts", NULL),
-	CONFIG_KEY_ACCESS_LIST("allow", config_route, allow, "100.64.0.0/10", .min = 1),
-	CONFIG_KEY_ACCESS_LIST("deny", config_route, deny, "192.0.2.0/24"),
+	CONFIG_KEY_ACCESS_LIST("allow", config_route, allow, .min = 1),
+	CONFIG_KEY_ACCESS_LIST("deny", config_route, deny),
 	CONFIG_KEY_HTTP("timeouts", NULL),
 	CONFIG_KEY_HTTP("rate_limit", "use the listener's rate_limit"),
 	CONFIG_KEY_HTTP("auto_ban", "use the listener's auto_ban"),
@@ -251,6 +261,12 @@ static void read_stream_group(
 	config_read_group(r, s, config_with_middleware_keys(own, OWNER_STREAM, keys), to);
 }
 
+static void refuse_no_servers(struct config_reader *r, const config_setting_t *s, const char *key)
+{
+	config_error_missing_with(
+		r, s, key, "the name of a backend, or servers", config_example(r, s, "servers"));
+}
+
 static void read_route(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_route *route = to;
@@ -260,6 +276,9 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 	route->of_file = config_of_file(r, s);
 	route->is_shared = config_is_shared(r, s);
 	read_stream_group(r, s, route_keys, route);
+	if (config_setting_is_group(s) && !config_member(s, "backend") &&
+		!config_is_misspelt(r, s, "backend"))
+		refuse_no_servers(r, s, "backend");
 }
 
 static void read_tcp_tls(struct config_reader *r, const config_setting_t *s, void *to)
@@ -271,12 +290,12 @@ static void read_tcp_tls(struct config_reader *r, const config_setting_t *s, voi
 	else
 		config_error(r, s,
 			"requires mode = \"http\" or \"tcp\"; passthrough, the default mode, does "
-			"not terminate TLS");
+			"not terminate TLS, so add mode = \"http\"; to the listener");
 }
 
 /* The keys of passthrough and TCP listeners. */
 static const struct config_key listener_keys[] = {
-	CONFIG_LISTENER_KEYS("443"),
+	CONFIG_LISTENER_KEYS,
 	CONFIG_KEY_OWN(
 		"rate_limit", config_listener, rate_limit, read_rate_limit, .can_be_off = true),
 	{.name = "auto_ban",
@@ -289,8 +308,7 @@ static const struct config_key listener_keys[] = {
 		.needs_brackets = true,
 		.read = read_route,
 		.max = CONFIG_ROUTES_MAX,
-		.expected = "a list of routes such as ( { sni = [\"example.com\"]; backend = "
-			    "\"web\"; } )",
+		.expected = "a list of routes",
 		CONFIG_ELEMENTS(config_listener, routes, n_routes)},
 	CONFIG_KEY_OWN(
 		"default_backend", config_listener, default_backend, config_read_backend_name),
@@ -419,7 +437,7 @@ static void skip_setting(struct config_reader *r, const config_setting_t *s, voi
 static void read_common(
 	struct config_reader *r, const config_setting_t *s, struct config_listener *l)
 {
-	static const struct config_key common[] = {CONFIG_LISTENER_KEYS("443")};
+	static const struct config_key common[] = {CONFIG_LISTENER_KEYS};
 	struct config_key keys[CONFIG_OWNER_KEYS_MAX];
 
 	config_with_middleware_keys(listener_keys, OWNER_STREAM, keys);
@@ -511,11 +529,11 @@ static void read_tcp(struct config_reader *r, const config_setting_t *s, struct 
 			"\"default_backend\"");
 	if (l->n_routes > 0 && !config_setting_get_member(s, "tls"))
 		config_error(r, config_setting_get_member(s, "routes"),
-			"plain TCP has no server name to route by; use default_backend, add tls, "
-			"or set mode = \"passthrough\"");
+			"plain TCP has no server name to route by; set servers on the listener "
+			"itself, add tls, or set mode = \"passthrough\"");
 	if (l->n_routes == 0 && !config_setting_get_member(s, "default_backend") &&
 		!config_lookup(s->config, "discovery"))
-		config_error_missing(r, s, "default_backend", "the name of a backend");
+		refuse_no_servers(r, s, "default_backend");
 }
 
 void config_read_listener(struct config_reader *r, const config_setting_t *s, void *to)

@@ -6,7 +6,7 @@
 #include "config/schema/transport.h"
 #include "config/short_forms.h"
 
-#define CONFIG_LISTENERS_EXPECTED "a list of listeners: listeners = ( { ... } );"
+#define CONFIG_LISTENERS_EXPECTED "a list of listeners"
 
 /* Fills a struct config_listener. The backends must have been read, because routes refer to them. */
 void config_read_listener(struct config_reader *r, const config_setting_t *s, void *to);
@@ -22,12 +22,12 @@ enum {
 
 extern const struct config_word config_modes[];
 
-/* The table rows common to all modes. `port` appears in the examples in messages. */
-#define CONFIG_LISTENER_KEYS(port)                                                                 \
+/* The table rows common to all modes. */
+#define CONFIG_LISTENER_KEYS                                                                       \
 	{.name = "name",                                                                           \
 		.type = CONFIG_NAME,                                                               \
 		.required = true,                                                                  \
-		.expected = "a name such as \"https\"",                                            \
+		.expected = "a name",                                                              \
 		CONFIG_MEMBER(config_listener, name)},                                             \
 		CONFIG_KEY_CHOICE("mode", config_listener, mode, config_modes),                    \
 		{.name = "bind",                                                                   \
@@ -36,14 +36,12 @@ extern const struct config_word config_modes[];
 			.required = true,                                                          \
 			.min = 1,                                                                  \
 			.max = CONFIG_BINDS_MAX,                                                   \
-			.expected = "a list of addresses such as [\"*:" port                       \
-				    "\"] or [\"10.10.10.100:" port "\"]",                          \
+			.expected = "a list of addresses",                                         \
 			CONFIG_ELEMENTS(config_listener, binds, n_binds)},                         \
 		CONFIG_KEY_OWN(                                                                    \
 			"tcp_keepalive", config_listener, tcp_keepalive, config_read_keepalive),   \
-		CONFIG_KEY_ACCESS_LIST(                                                            \
-			"allow", config_listener, allow, "100.64.0.0/10", .min = 1),               \
-		CONFIG_KEY_ACCESS_LIST("deny", config_listener, deny, "192.0.2.0/24"),             \
+		CONFIG_KEY_ACCESS_LIST("allow", config_listener, allow, .min = 1),                 \
+		CONFIG_KEY_ACCESS_LIST("deny", config_listener, deny),                             \
 	{                                                                                          \
 		.name = "accept_proxy", .type = CONFIG_OWN, .read = config_read_accept_proxy       \
 	}

@@ -10,7 +10,7 @@ enum { HEADER_NAME_MAX = 64 };
 #define CA_EXPECTED "a PEM file of the CAs that issue client certificates"
 #define CRL_EXPECTED "a PEM or DER file of certificate revocation lists"
 #define HOST_EXPECTED "a host name such as \"admin.example.com\" or \"*.example.com\""
-#define HEADER_EXPECTED "a header name such as \"X-Client-DN\""
+#define HEADER_EXPECTED "a header name"
 
 const struct config_word config_client_auths[] = {
 	{"off", CLIENT_AUTH_OFF},
@@ -48,7 +48,7 @@ static const struct config_key host_keys[] = {
 		.required = true,
 		.min = 1,
 		.max = CONFIG_HOST_NAMES_MAX,
-		.expected = "a list of host names such as [\"admin.example.com\"]",
+		.expected = "a list of host names",
 		CONFIG_ELEMENTS(config_mtls, hosts, n_hosts)},
 	CONFIG_KEY_PATH("client_ca", config_mtls, ca, CONFIG_PEM_EXPECTED),
 	CONFIG_KEY_PATH("client_crl", config_mtls, crl, CONFIG_PEM_EXPECTED),

@@ -2,6 +2,7 @@
 #include "config/schema/groups.h"
 
 #include "base/redact.h"
+#include "config/reader/placement.h"
 #include "config/reader/secret.h"
 #include "config/schema/address.h"
 #include "config/schema/transport.h"
@@ -19,9 +20,7 @@ enum {
 	TIMEOUT_MAX_MS = 10000, /* must be below the time for which a request may be paused */
 };
 
-#define ADDRESS_EXPECTED                                                                           \
-	"an address such as \"127.0.0.1:6379\" or a socket path such as "                          \
-	"\"/run/redis/redis-server.sock\""
+#define ADDRESS_EXPECTED "an address and a port, or a socket path"
 
 const struct config_word config_on_failure[] = {
 	{"allow", ON_FAILURE_ALLOW},
@@ -89,7 +88,8 @@ static void read_word(struct config_reader *r, const config_setting_t *s, void *
 	if (text && text[0] && strlen(text) <= WORD_MAX)
 		*(const char **)to = arena_strdup(r->config->arena, text);
 	else
-		config_error(r, s, "expected a string of 1 to %d bytes", WORD_MAX);
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
+			"expected a string of 1 to %d bytes", WORD_MAX);
 }
 
 static void read_password_file(struct config_reader *r, const config_setting_t *s, void *to)
@@ -136,5 +136,6 @@ void config_read_redis(struct config_reader *r, const config_setting_t *s, void 
 	config_read_group(r, s, redis_keys, redis);
 	config_finish_redis_transport(r, s, redis);
 	if (redis->user && !redis->password && !config_setting_get_member(s, "password_file"))
-		config_error(r, config_setting_get_member(s, "user"), "requires a password");
+		config_error_needs(r, CONFIG_ERROR, config_setting_get_member(s, "user"),
+			"redis.password_file", "requires password or password_file");
 }

@@ -104,8 +104,9 @@ static void refuse_http_keys(struct config_reader *r, const config_setting_t *s)
 
 	for (const char *const *key = keys; *key; key++)
 		if (config_setting_get_member(s, *key))
-			config_error(
-				r, config_setting_get_member(s, *key), "needs mode = \"http\"");
+			config_error(r, config_setting_get_member(s, *key),
+				"needs mode = \"http\"; change the listener's mode, or remove this "
+				"key");
 }
 
 /* Reads one ALPN protocol name. */
@@ -147,7 +148,7 @@ static const struct config_key tls_keys[] = {
 		.type = CONFIG_LIST,
 		.read = read_protocol,
 		.max = ALPN_MAX,
-		.expected = "a list of protocols such as [\"h2\", \"http/1.1\"]",
+		.expected = "a list of protocols",
 		CONFIG_ELEMENTS(tls_text, protocols, n_protocols)},
 	CONFIG_KEY("strict_sni", CONFIG_FLAG, tls_text, tls.strict_sni),
 	CONFIG_KEY_OWN("hsts", tls_text, tls.hsts, config_read_hsts, .print = config_show_no_hsts),
@@ -161,8 +162,7 @@ static const struct config_key tls_keys[] = {
 		.type = CONFIG_LIST,
 		.read = config_read_mtls_host,
 		.max = CONFIG_CLIENT_HOSTS_MAX,
-		.expected = "a list such as ( { host = \"admin.example.com\"; client_ca = "
-			    "\"ca.pem\"; } )",
+		.expected = "a list of groups",
 		CONFIG_ELEMENTS(tls_text, tls.mtls, tls.n_mtls)},
 	{0},
 };

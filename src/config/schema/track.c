@@ -8,7 +8,7 @@
 
 enum { COMMAND_MAX = 4096, INTERVAL_MS = 1000 };
 
-#define COMMAND_EXPECTED "a shell command such as \"systemctl is-active nginx\""
+#define COMMAND_EXPECTED "a shell command"
 
 static void read_command(
 	struct config_reader *r, const config_setting_t *s, enum config_need kind, void *to)

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#define NAME_EXPECTED "a host name without a port, such as \"app.internal\""
+#define NAME_EXPECTED "a host name without a port"
 
 bool config_starts_with(const config_setting_t *s, const char *prefix)
 {
@@ -44,8 +44,8 @@ bool config_read_unix_addr(struct config_reader *r, const config_setting_t *s, s
 	config_need(r->errors, NEED_SOCKET, path);
 	if (has_separator(path) || !unix_addr_make(path, to))
 		config_error_found(r, s,
-			"a socket such as \"unix:/run/app.sock\" whose full path has at most 107 "
-			"bytes and no spaces, commas or quotes");
+			"a socket whose full path has at most 107 bytes and no spaces, commas or "
+			"quotes");
 	return true;
 }
 
@@ -128,8 +128,10 @@ void config_read_backend_tls(struct config_reader *r, const config_setting_t *s,
 	*result = c = new_client(r);
 	config_read_group(r, s, client_tls_keys, c);
 	config_need(r->errors, NEED_CERTIFICATES, c->certificate);
-	if (c->key && !config_setting_get_member(s, "certificate"))
-		config_error(r, config_setting_get_member(s, "key"), "requires a certificate");
+	/* Beside a misspelt `certificate`, this error would lead to a client certificate. */
+	if (c->key && !config_setting_get_member(s, "certificate") && r->errors->n_errors == errors)
+		config_error_as(r, CONFIG_ERROR, config_setting_get_member(s, "key"),
+			config_example(r, s, "certificate"), "requires a certificate");
 	if (c->ca && !c->verify)
 		config_warning(
 			r, config_setting_get_member(s, "ca"), "has no effect with verify = false");
@@ -154,7 +156,7 @@ static void imply_tls(struct config_reader *r, const config_setting_t *group,
 	if (*tls)
 		return;
 	if (config_setting_get_member(group, "tls"))
-		config_error(r, cause, "requires TLS, but tls = false");
+		config_error(r, cause, "requires TLS; remove tls = false");
 	else
 		*tls = config_default_client_tls(r, cause);
 }
@@ -199,7 +201,9 @@ void config_finish_backend_transport(
 	b->picks_protocol = !protocol;
 	imply_h2c(r, s, b);
 	if (b->tls && is_h2c)
-		config_error_why(r, protocol, "this backend uses TLS", "\"h2\"");
+		config_error(r, protocol,
+			"found %s, but this backend uses TLS; write protocol = \"h2\";",
+			config_found(r, protocol));
 	for (size_t i = 0; i < b->n_servers; i++) {
 		const struct config_server *server = &b->servers[i];
 
@@ -212,8 +216,8 @@ void config_finish_backend_transport(
 					  "visitors belongs in \"certificates\", not \"tls\""
 					: "an https:// address");
 		if (server->addr.family == AF_UNIX && (server->health_port || b->health.port))
-			config_error(
-				r, server_address(s, i), "a UNIX socket cannot have a health.port");
+			config_error(r, server_address(s, i),
+				"a UNIX socket cannot have a health.port; remove that key");
 	}
 }
 

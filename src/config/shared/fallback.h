@@ -8,9 +8,6 @@
 /* Returns whether the errors of a local file look like references to a revision that is missing. */
 bool config_errors_need_revision(const struct config_report *report);
 
-/* Returns the first error that is in the stored revision, or NULL. */
-const char *config_error_in_revision(const struct config_report *report);
-
 /* Replaces the report of a failed load with `next`, that of a second load which succeeded. The errors
  * become warnings, each followed by `effect`. */
 void config_report_forgive(

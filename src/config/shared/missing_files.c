@@ -1,6 +1,6 @@
 #include "config/shared/missing_files.h"
 
-#include "config/shared/source.h"
+#include "config/shared.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -72,7 +72,7 @@ void config_shared_list_missing_files(struct config_reader *r, const config_sett
 		collect(&m, alerts, NULL);
 	if (m.n > 1)
 		config_errors_add(r->errors, CONFIG_ERROR,
-			(struct config_place){.file = r->config->file},
-			CONFIG_SHARED_REVISION_ERROR "%s needs %zu files that the node lacks: %s",
+			(struct config_place){.file = r->config->file, .is_shared = true},
+			"the revision of %s needs %zu files that the node lacks: %s",
 			r->config->shared->name, m.n, m.paths);
 }

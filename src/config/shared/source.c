@@ -58,7 +58,7 @@ void config_read_admin_key(struct config_reader *r, const config_setting_t *s, v
 	const char *text = config_setting_get_string(s);
 
 	if (!text || sodium_init() < 0 || !admin_public_parse(text, to))
-		config_error(r, s,
+		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
 			"is incomplete or mistyped; expected a public key \"admin1-...\", as "
 			"\"aegisctl cluster admin-key list\" prints it");
 }
@@ -103,8 +103,7 @@ bool config_shared_begin(struct config_reader *r, struct config_shared_source *s
 	char dir[PATH_MAX];
 
 	if (!name || !revision_is_name(name)) {
-		config_error_found(r, key,
-			"a name such as \"web\": up to 32 letters, digits, '-', '_' and '.'");
+		config_error_found(r, key, "a name: up to 32 letters, digits, '-', '_' and '.'");
 		return false;
 	}
 	*shared = (struct config_shared){.name = arena_strdup(r->arena, name),
@@ -207,7 +206,7 @@ static const char *verify(
 static bool fetch(
 	struct config_reader *r, struct config_shared_source *s, const struct config *trust)
 {
-	struct config_place at = {.file = r->config->file};
+	struct config_place at = {.file = r->config->file, .is_shared = true};
 	const char *error = NULL;
 	int failure = 0;
 
@@ -233,7 +232,7 @@ static bool fetch(
 		error = verify(r, s, &trust->cluster);
 	}
 	if (error)
-		config_errors_add(r->errors, CONFIG_ERROR, at, CONFIG_SHARED_REVISION_ERROR "%s %s",
+		config_errors_add(r->errors, CONFIG_ERROR, at, "the revision of %s %s",
 			r->config->shared->name, error);
 	return !error;
 }
@@ -288,8 +287,8 @@ static bool merge(struct config_reader *r, struct config_shared_source *s, confi
 	describe(r, s);
 	/* The author of a new revision has the file. Elsewhere, no file of that name may exist. */
 	if (s->from != REVISION_FROM_CALLER)
-		name = arena_printf(r->scratch, "%s" CONFIG_SHARED_FILE_MARK "%u)", name,
-			s->revision->header.number);
+		name = arena_printf(
+			r->scratch, "%s (shared revision %u)", name, s->revision->header.number);
 	return parse_again(r, s, config_text_add_shared(*s->text, name, &s->content, r->errors),
 		       parsed) &&
 	       config_shared_drop_local_keys(r, config_root_setting(parsed), is_new(r, s)) &&

@@ -6,10 +6,6 @@
 #include "config/reader/keys.h"
 #include "config/shared.h"
 
-/* How a message about a revision as a whole begins, and what follows the name of a stored file. */
-#define CONFIG_SHARED_REVISION_ERROR "the revision of "
-#define CONFIG_SHARED_FILE_MARK " (shared revision "
-
 enum config_revision_from {
 	REVISION_FROM_STATE_DIR,
 	REVISION_FROM_RUNNING, /* `bytes` have been loaded before */

@@ -58,13 +58,14 @@ static void check_entry(const struct site *s, size_t i)
 
 	if (!site_is_within(entry, s->routes))
 		config_error(s->reader, path ? path : at,
-			"is outside the site's path; write the full path");
+			"is outside the site's path; write the full path, which begins with the "
+			"site's");
 	for (size_t k = 1; entry->any_case && k < s->n; k++)
 		if (strcasecmp(entry->path, s->routes[k].path) == 0 &&
 			strcmp(entry->path, s->routes[k].path) != 0)
 			config_error(s->reader, site_setting(s, k),
 				"differs only in letter case from the entry at line %d, whose "
-				"guard covers both",
+				"access rules cover both; remove one of them",
 				entry->line);
 	for (size_t k = config_middleware_chain(s->listener, NULL, chain); k-- > 0;)
 		if (entry->is_public && config_has_login(chain[k]))
@@ -110,7 +111,7 @@ static void check_block(const struct site *s, const struct config_route *block)
 			config_warning(s->reader, site_setting(s, i),
 				"has a path that the entry at line %d blocks; to make an "
 				"exception, set priority = %d and public = true here, and repeat "
-				"the inherited guards that should stay",
+				"the inherited access rules that should stay",
 				block->line, block->priority);
 	}
 }

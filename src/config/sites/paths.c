@@ -44,7 +44,8 @@ static bool takes_copy(const config_setting_t *entry, const char *key)
 		return false;
 	if (text_eq(key, "balance") || text_eq(key, "nodes"))
 		return !has_any(entry, local_actions);
-	return !config_is_backend_key(key) || config_member(entry, "servers");
+	return !config_is_backend_key(key) ||
+	       (config_member(entry, "servers") && !config_member(entry, "backend"));
 }
 
 /* Both conditions must hold, because the site's can be what keeps strangers out. */
@@ -107,23 +108,27 @@ static bool check_entry(
 	size_t errors = r->errors->n_errors;
 
 	if (!config_setting_is_group(entry))
-		config_error_found(r, entry, "a group such as { path = \"/api\"; }");
+		config_error_found(r, entry, "a group");
 	else if (!has_any(entry, path_keys) && !config_member(entry, "match"))
-		config_error(r, entry, "needs path or match");
+		config_error_as(r, CONFIG_ERROR, entry, config_example(r, entry, "path"),
+			"needs path or match");
 	else if (text_eq(tree_first(r, path), of_site[0] ? of_site : "/") &&
 		 !config_member(entry, "match") && !config_member(entry, "exact"))
-		config_error(r, path, "is the site's own path; move these keys to the site");
+		config_error(r, path,
+			"is the site's own path; move these keys to the site and remove the entry, "
+			"or add exact = true; for that path alone");
 	if (config_member(entry, "host"))
 		config_error(r, config_member(entry, "host"),
-			"an entry of paths has its site's hosts; for another host, add a site");
+			"an entry of paths has its site's hosts; remove this key, and add a site "
+			"for another host");
 	if (config_member(entry, "paths"))
 		config_error(r, config_member(entry, "paths"),
 			"cannot be nested; list the full paths in the site");
 	for (const char *const *key = admission_keys; *key; key++)
 		if (is_off(config_member(entry, *key)))
 			config_error(r, config_member(entry, *key),
-				"cannot be turned off; public = true drops the site's login, allow "
-				"and challenge");
+				"cannot be turned off; replace it with public = true; which drops "
+				"the site's login, allow and challenge");
 	return r->errors->n_errors == errors;
 }
 
@@ -183,5 +188,5 @@ void config_read_paths(struct config_reader *r, const config_setting_t *s, void 
 {
 	(void)to;
 	if (!config_setting_is_list(s))
-		config_error_found(r, s, "a list such as ( { path = \"/hook\"; public = true; } )");
+		config_error_found(r, s, "a list of groups");
 }

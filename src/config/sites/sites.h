@@ -15,6 +15,10 @@ static inline const char *sites_listener_alias(const char *name)
 						     : NULL;
 }
 
+/* Advice and its example, for a file that has `discovery` and no listener. */
+#define SITES_FOR_CONTAINERS "even an empty list of sites opens ports 443 and 80 for the containers"
+#define SITES_EMPTY "sites = ();"
+
 /* `sites` must be a list. */
 void config_expand_sites(struct config_reader *r, config_setting_t *sites);
 

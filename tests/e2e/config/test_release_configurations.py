@@ -1,4 +1,7 @@
-"""Every configuration that an earlier release ships or documents loads, and is routed as that release routes it."""
+"""Every configuration that an earlier release ships or documents loads, and is routed as that release routes it.
+
+Those of the latest release get no new warning.
+"""
 
 import re
 import tempfile
@@ -31,6 +34,10 @@ def result_of(program, file, query, commit):
     return result.returncode, text
 
 
+def warned_keys(result):
+    return set(re.findall(r"warning: \S+ (\S+)", result.stderr))
+
+
 def parts(commit, source):
     """The latest release's manual takes too long for one test."""
     return 4 if source == "manual" and commit == release.LATEST else 1
@@ -54,6 +61,8 @@ def test_explain_prints_the_same(commit, source, part, tmp_path):
             text = file.read_text(errors="replace")
             check = examples.run(AEGISLB, file, "-c")
             assert check.returncode == 0 or examples.run(tree / "aegislb", file, "-c").returncode, text + check.stderr
+            if commit == release.LATEST and source != "corpus" and warned_keys(check):
+                assert warned_keys(check) <= warned_keys(examples.run(tree / "aegislb", file, "-c")), text + check.stderr
             for query in examples.queries(text):
                 old, new = (result_of(program, file, query, commit) for program in (tree / "aegislb", AEGISLB))
                 assert new == old, f"{query}\n{text}"

@@ -15,7 +15,7 @@ from harness import examples
 from harness.actors import AEGISLB
 from harness.examples import BLOCK, output_of
 from harness.lab import without_installed_folders
-from harness.reference import ENTRIES, GROUPS, REFERENCE, TOP, candidates, in_each_mode, keys_of
+from harness.reference import ENTRIES, GROUPS, MIDDLEWARE, REFERENCE, TOP, candidates, in_each_mode, keys_of
 
 PAGES = [str(page.relative_to(TOP)) for page in sorted([*TOP.glob("*.md"), *TOP.glob("doc/**/*.md")])
          if BLOCK.search(page.read_text())]
@@ -67,6 +67,13 @@ def test_reference_and_parser_have_the_same_key_names():
     assert parser_keys() == {key for keys in GROUPS.values() for key in keys}
 
 
+def test_each_middleware_key_names_its_other_groups():
+    for key in MIDDLEWARE:
+        groups = ["middleware"] if f"listeners.{key}" in ENTRIES else ["listeners", "middleware"]
+        example = ENTRIES[f"listeners.routes.{key}"].example
+        assert f"`{example}`\n- Also in: {', '.join(f'`{group}`' for group in groups)}\n" in REFERENCE.read_text()
+
+
 def test_no_group_accepts_an_undocumented_key(check):
     """Names such as `timeout` occur in several groups, so this tries every name in every group."""
     names, undocumented = parser_keys(), set()
@@ -83,10 +90,21 @@ def test_no_group_accepts_an_undocumented_key(check):
     assert not undocumented, f"missing from {REFERENCE.name}"
 
 
+def example_in_error(check, group, key):
+    """Gives the key a fraction, which no key takes, and returns the example that ends the error."""
+    path = re.escape(f"{group}.{key}".lstrip("."))
+    for text in in_each_mode(f"{key} = 0.5;", group):
+        errors = check(text).stderr.replace("[0]:", ":").replace("[0].", ".")
+        if found := re.search(rf"(?m) {path}(?:\.address)?: (?!unknown key|requires mode).*? Example: (.*)", errors):
+            return found[1]
+    return None
+
+
 @pytest.mark.parametrize("group", GROUPS, ids=lambda group: group or "top level")
-def test_example_of_each_key_loads(check, group):
+def test_the_error_of_each_key_has_its_example_and_that_loads(check, group):
     for key, entry in GROUPS[group].items():
         assert key in keys_of(entry.example)
+        assert example_in_error(check, group, key) == entry.example, key
         if key == "local_hosts":  # It needs a second listener, so a page has the complete file, which is loaded too.
             assert entry.example in "".join(BLOCK.findall((TOP / "doc/reference/listeners.md").read_text()))
             continue

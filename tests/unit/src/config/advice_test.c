@@ -115,11 +115,9 @@ Test(config_advice, backends_of_one_host_need_different_sticky_cookies)
 	case_warnings(text, "");
 }
 
-Test(config_advice, star_in_a_path_gets_a_warning)
+Test(config_advice, star_that_works_or_is_encoded_gets_no_warning)
 {
-	expect_route_warnings("{ path = \"/api/*\"; backend = \"b\"; }",
-		"t.conf:2: listeners[0].routes[1].path: found \"/api/*\", but * is not a wildcard "
-		"in a path; remove it, because paths already match by prefix");
+	expect_route_warnings("{ path = \"/api/*\"; backend = \"b\"; }", "");
 	expect_route_warnings("{ path = \"/api/%2A\"; backend = \"b\"; }", "");
 }
 

@@ -47,6 +47,14 @@ void case_file(const char *name, const char *text)
 	fclose(f);
 }
 
+/* The system tests compare each example with the reference, and load it. */
+static int length_without_example(const char *text)
+{
+	const char *example = strstr(text, " Example: ");
+
+	return (int)(example ? (size_t)(example - text) - (example[-1] == '.') : strlen(text));
+}
+
 static char *joined(char **texts, size_t n)
 {
 	char *all = NULL;
@@ -55,7 +63,7 @@ static char *joined(char **texts, size_t n)
 
 	cr_assert(f);
 	for (size_t i = 0; i < n; i++)
-		fprintf(f, "%s%s", i ? "\n" : "", texts[i]);
+		fprintf(f, "%s%.*s", i ? "\n" : "", length_without_example(texts[i]), texts[i]);
 	fclose(f);
 	return all;
 }

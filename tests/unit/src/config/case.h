@@ -1,6 +1,6 @@
 /*
  * Fixture for configuration tests. It writes a string to t.conf in a private directory, loads it,
- * and compares the diagnostics line by line.
+ * and compares the diagnostics line by line, without the examples at their ends.
  */
 #ifndef CONFIG_CASE_H
 #define CONFIG_CASE_H

@@ -15,10 +15,7 @@ TestSuite(config_load, .init = case_enter, .fini = case_leave);
 
 Test(config_load, only_listeners_and_backends_are_required)
 {
-	case_errors("", "t.conf:1: listeners: missing; expected a list of listeners: listeners = ( "
-			"{ ... } );\n"
-			"t.conf:1: backends: missing; expected a list of backends: backends = ( { "
-			"... } );");
+	case_errors("", "t.conf:1: listeners: missing; expected listeners or sites");
 	case_errors(FINE, "");
 }
 
@@ -123,8 +120,7 @@ Test(config_load, errors_are_reported_in_line_order)
 
 		"t.conf:4: log.level: found \"inof\"; expected \"debug\", \"info\", \"notice\", "
 		"\"warning\" or \"error\"; did you mean \"info\"?\n"
-		"t.conf:5: backends: found integer 5; expected a list of backends: backends = ( { "
-		"... } );");
+		"t.conf:5: backends: found integer 5; expected a list of backends");
 }
 
 Test(config_load, unknown_key_without_a_near_match_lists_the_valid_keys)
@@ -136,9 +132,12 @@ Test(config_load, unknown_key_without_a_near_match_lists_the_valid_keys)
 Test(config_load, group_key_refuses_other_types)
 {
 	case_errors("log = 5; limits = \"x\"; status = ();\n" FINE,
-		"t.conf:1: log: found integer 5; expected a group { key = value; ... }\n"
-		"t.conf:1: limits: found \"x\"; expected a group { key = value; ... }\n"
-		"t.conf:1: status: found an empty list; expected a group { key = value; ... }");
+		"t.conf:1: log: found integer 5; expected a group, which takes target, level, "
+		"format, access\n"
+		"t.conf:1: limits: found \"x\"; expected a group, which takes connections, "
+		"connections_per_source, mirrored_connections, memory, graceful_stop\n"
+		"t.conf:1: status: found an empty list; expected a group, which takes socket, "
+		"socket_mode, http");
 }
 
 Test(config_load, user_and_group_must_exist)
@@ -162,19 +161,17 @@ Test(config_load, a_log_needs_its_directory)
 Test(config_load, unknown_log_target_is_refused)
 {
 	case_errors("log = { target = \"off\";\n access = \"sylog\"; };\n" FINE,
-		"t.conf:1: log.target: found \"off\"; expected \"stderr\", \"syslog\" or a path "
-		"such as \"/var/log/aegislb.log\"\n"
-		"t.conf:2: log.access: found \"sylog\"; expected \"off\", \"stderr\", \"syslog\" "
-		"or a path such as \"/var/log/aegislb.log\"");
+		"t.conf:1: log.target: found \"off\"; expected \"stderr\", \"syslog\" or a "
+		"path\nt.conf:2: log.access: found \"sylog\"; expected \"off\", \"stderr\", "
+		"\"syslog\" or a path");
 }
 
 Test(config_load, durations_need_their_unit)
 {
 	case_errors("limits = { graceful_stop = 30; };\n" FINE,
-		"t.conf:1: limits.graceful_stop: found integer 30; expected a duration such as "
-		"\"5s\"");
+		"t.conf:1: limits.graceful_stop: found integer 30; expected a duration");
 	case_errors("limits = { graceful_stop = \"30\"; };\n" FINE,
-		"t.conf:1: limits.graceful_stop: found \"30\"; expected a duration such as \"5s\"");
+		"t.conf:1: limits.graceful_stop: found \"30\"; expected a duration");
 	case_errors("limits = { graceful_stop = \"2d\"; };\n" FINE,
 		"t.conf:1: limits.graceful_stop: found \"2d\"; expected a duration from 0 to 1d");
 	case_errors("limits = { graceful_stop = 0; };\n" FINE, "");
@@ -185,10 +182,8 @@ Test(config_load, socket_path_length_and_mode_are_validated)
 	char text[512], name[200] = "/";
 
 	case_errors("status = { socket = \"\";\n socket_mode = 0660; };\n" FINE,
-		"t.conf:1: status.socket: found \"\"; expected a socket path such as "
-		"\"/run/aegislb/aegislb.sock\"\n"
-		"t.conf:2: status.socket_mode: found integer 660; expected octal digits in quotes "
-		"such as \"0660\"");
+		"t.conf:1: status.socket: found \"\"; expected a socket path\nt.conf:2: "
+		"status.socket_mode: found integer 660; expected octal digits in quotes");
 	memset(name + 1, 'x', 107);
 	snprintf(text, sizeof(text), "status = { socket = \"%s\"; };\n" FINE, name);
 	case_errors(
@@ -215,17 +210,17 @@ Test(config_load, syntax_error_does_not_show_a_password)
 Test(config_load, duplicate_key_is_reported)
 {
 	case_errors(FINE "node = \"a\";\nnode = \"b\";\n",
-		"t.conf:3: node: set twice in the same group");
+		"t.conf:3: node: set twice in the same group; merge the two");
 	case_errors(FINE "log = { level = \"info\"; target = \"stderr\"; level = \"debug\"; };\n",
-		"t.conf:2: level: set twice in the same group");
+		"t.conf:2: level: set twice in the same group; merge the two");
 	case_errors(FINE "log = { level = \"info\"; }; limits = { }; limits = { }; status = { http "
 			 "= { bind = [\"10.0.0.1:level = 1\"]; }; };\n",
-		"t.conf:2: limits: set twice in the same group");
+		"t.conf:2: limits: set twice in the same group; merge the two");
 	case_errors("backends = ( { name = \"a\"; }, { name = \"b\"; health = { }; health = { }; "
 		    "servers = ( { name = \"c\"; } ); } );\n",
-		"t.conf:1: health: set twice in the same group");
+		"t.conf:1: health: set twice in the same group; merge the two");
 	case_errors(FINE "limits = { connections = 1;\n graceful_stop = 0; connections = 2; };\n",
-		"t.conf:3: a key on this line is set twice in the same group");
+		"t.conf:3: a key on this line is set twice in the same group; merge the two");
 }
 
 Test(config_load, messages_hold_no_control_bytes)

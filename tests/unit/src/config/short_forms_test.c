@@ -177,13 +177,12 @@ Test(config_short_forms, errors_name_the_place_in_the_file)
 		"expected an address and a port such as \"10.10.10.103:443\" or "
 		"\"[2001:db8::1]:443\"");
 	case_errors(quoted("\nsites = ({ host = 'a.org';" SERVERS "});"),
-		"t.conf:2: sites: needs a top-level group such as acme = { email = "
-		"\"ops@example.org\"; agree_tos = true; }; or, without a public name, acme = { "
-		"directory = \"internal\"; };");
+		"t.conf:2: sites: needs the top-level group \"acme\" to get certificates (without "
+		"a public name, acme = { directory = \"internal\"; };)");
 	case_errors(quoted(WEB("{ backend = 'b';" SERVERS "}") "backends = ({ name = 'b';" SERVERS
 							       "});"),
 		"t.conf:1: listeners[0].routes[0].servers: cannot be combined with the name of a "
-		"backend");
+		"backend; keep one of them");
 	case_errors(quoted(ACME "sites = ('a.org', { respond = {}; });"),
 		"t.conf:2: sites[0]: found \"a.org\"; expected a group { host = ...; servers = "
 		"[...]; }");

@@ -283,12 +283,12 @@ Test(config_spelling, paths_start_at_the_file_that_names_them)
 
 Test(config_spelling, foreign_and_unavailable_keys_get_advice)
 {
-	expect_error(EMPTY "certificatesResolvers = {};", "use the top-level group \"acme\"");
+	expect_error(EMPTY "certificatesResolvers = {};", "use \"acme\"");
 	expect_error(EMPTY "entryPoints = {};", "use \"listeners\"");
 	expect_error(EMPTY "maxconn = 1;", "limits.connections");
 	expect_error(SERVER("maxconn = 1;"), "max_connections");
-	expect_error(ROUTE("forwardAuth = {};"), "use \"forward_auth\"");
-	expect_error(SERVER("ssl = true;"), "set tls on the backend");
+	expect_error(ROUTE("forwardAuth = {};"), "did you mean \"forward_auth\"?");
+	expect_error(SERVER("ssl = true;"), "use \"tls\" on the backend");
 }
 
 /* The constant is the digest that release 66b89ab computes for this text. */

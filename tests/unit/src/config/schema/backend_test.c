@@ -87,16 +87,14 @@ Test(config_backend, every_key_is_stored)
 Test(config_backend, name_and_servers_are_required)
 {
 	case_errors("listeners = (); backends = (\n{ } );\n",
-		"t.conf:2: backends[0].name: missing; expected a name such as \"aegis\"\n"
-		"t.conf:2: backends[0].servers: missing; expected a list of servers such as "
-		"[\"10.10.10.103:443\"]");
+		"t.conf:2: backends[0].name: missing; expected a name\nt.conf:2: "
+		"backends[0].servers: missing; expected a list of servers");
 }
 
 Test(config_backend, a_backend_without_servers_is_refused)
 {
 	case_errors("listeners = (); backends = ( { name = \"b\"; servers = (); } );\n",
-		"t.conf:1: backends[0].servers: found an empty list; expected a list of servers "
-		"such as [\"10.10.10.103:443\"]");
+		"t.conf:1: backends[0].servers: found an empty list; expected a list of servers");
 }
 
 Test(config_backend, unknown_choices_are_refused)
@@ -139,9 +137,9 @@ Test(config_backend, queue_defaults_to_no_length_limit_and_the_connect_timeout)
 	cr_expect_eq(c->backends[0].queue.timeout_ms, 5000);
 	config_free(c);
 	case_backend_errors("queue = { lenght = 5; timeout = 5; };",
-		"t.conf:1: backends[0].queue.lenght: unknown key; did you mean \"length\"?\n"
-		"t.conf:1: backends[0].queue.timeout: found integer 5; expected a duration such as "
-		"\"5s\"");
+		"t.conf:1: backends[0].queue.lenght: unknown key; did you mean "
+		"\"length\"?\nt.conf:1: backends[0].queue.timeout: found integer 5; expected a "
+		"duration");
 }
 
 Test(config_backend, sticky_needs_a_valid_cookie_name)
@@ -155,12 +153,12 @@ Test(config_backend, sticky_needs_a_valid_cookie_name)
 	cr_expect_eq(s->same_site, SAME_SITE_STRICT);
 	config_free(c);
 	case_backend_errors("sticky = { };",
-		"t.conf:1: backends[0].sticky.cookie: missing; expected the name of a cookie such "
-		"as \"aegis\": letters, digits and !#$%&'*+-.^_`|~, at most 64");
+		"t.conf:1: backends[0].sticky.cookie: missing; expected the name "
+		"of a cookie: letters, digits and !#$%&'*+-.^_`|~, at most 64");
 	case_backend_errors("sticky = { cookie = \"a b\"; samesite = 1; };",
-		"t.conf:1: backends[0].sticky.samesite: unknown key; did you mean \"same_site\"?\n"
-		"t.conf:1: backends[0].sticky.cookie: found \"a b\"; expected the name of a cookie "
-		"such as \"aegis\": letters, digits and !#$%&'*+-.^_`|~, at most 64");
+		"t.conf:1: backends[0].sticky.samesite: unknown key; did you mean "
+		"\"same_site\"?\nt.conf:1: backends[0].sticky.cookie: found \"a b\"; expected the "
+		"name of a cookie: letters, digits and !#$%&'*+-.^_`|~, at most 64");
 }
 
 Test(config_backend, misspelt_health_key_gets_a_suggestion)
@@ -197,24 +195,22 @@ Test(config_backend, unknown_health_type_is_refused)
 Test(config_backend, a_path_that_would_break_the_request_is_refused)
 {
 	case_health_errors("type = \"http\"; path = \"health\";",
-		"t.conf:1: backends[0].health.path: found \"health\"; expected a path such as "
-		"\"/health\"");
+		"t.conf:1: backends[0].health.path: found \"health\"; expected a path");
 	case_health_errors("type = \"http\"; path = \"/a b\";",
 		"t.conf:1: backends[0].health.path: found \"/a b\": spaces and special characters "
-		"must be encoded as %XX; expected a path such as \"/health\"");
+		"must be encoded as %XX; expected a path");
 	case_health_errors("type = \"http\"; path = \"/\\r\\nX: y\";",
 		"t.conf:1: backends[0].health.path: found \"/\\x0d\\x0aX: y\": spaces and special "
-		"characters must be encoded as %XX; expected a path such as \"/health\"");
+		"characters must be encoded as %XX; expected a path");
 }
 
 Test(config_backend, a_host_that_would_break_the_request_is_refused)
 {
 	case_health_errors("type = \"http\"; host = \"a\\r\\nb\";",
-		"t.conf:1: backends[0].health.host: found \"a\\x0d\\x0ab\"; expected a host name "
-		"such as \"example.com\"");
+		"t.conf:1: backends[0].health.host: found \"a\\x0d\\x0ab\"; expected a host name");
 	case_health_errors("type = \"http\"; host = \"a.example:80\";",
 		"t.conf:1: backends[0].health.host: found \"a.example:80\": the port belongs in "
-		"health.port; expected a host name such as \"example.com\"");
+		"health.port; expected a host name");
 }
 
 Test(config_backend, invalid_expected_statuses_are_refused)
@@ -266,8 +262,10 @@ Test(config_backend, health_keys_that_the_type_ignores_get_a_warning)
 		      "); backends = (\n"
 		      "{ name = \"b\"; servers = ( { name = \"s\"; address = \"10.0.0.1:1\"; } );\n"
 		      "health = { path = \"/\";\n expect = [\"200\"]; fall = 2; }; } );\n",
-		"t.conf:3: backends[0].health.path: has no effect with type = \"tcp\"\n"
-		"t.conf:4: backends[0].health.expect: has no effect with type = \"tcp\"");
+		"t.conf:3: backends[0].health.path: has no effect with type = \"tcp\"; remove it, "
+		"or set type = \"http\" or \"https\"\n"
+		"t.conf:4: backends[0].health.expect: has no effect with type = \"tcp\"; remove "
+		"it, or set type = \"http\" or \"https\"");
 }
 
 static void address_refused(const char *address, const char *why)
@@ -315,15 +313,12 @@ Test(config_backend, out_of_range_server_settings_are_refused)
 {
 	case_server_errors("weight = 257; max_connections = -1; backup = \"maybe\"; slow_start = "
 			   "5; health = { prot = 1; };",
-		"t.conf:1: backends[0].servers[0].address: missing; expected an address and a port "
-		"such as \"10.10.10.103:443\"\n"
-		"t.conf:1: backends[0].servers[0].weight: found integer 257; expected an integer "
-		"from 0 to 256\n"
-		"t.conf:1: backends[0].servers[0].max_connections: found integer -1; expected an "
-		"integer from 0 to 1000000000, or \"off\"\n"
-		"t.conf:1: backends[0].servers[0].backup: found \"maybe\"; expected true or false\n"
-		"t.conf:1: backends[0].servers[0].slow_start: found integer 5; expected a duration "
-		"such as \"5s\"\n"
-		"t.conf:1: backends[0].servers[0].health.prot: unknown key; did you mean "
+		"t.conf:1: backends[0].servers[0].address: missing; expected an address and a "
+		"port\nt.conf:1: backends[0].servers[0].weight: found integer 257; expected an "
+		"integer from 0 to 256\nt.conf:1: backends[0].servers[0].max_connections: found "
+		"integer -1; expected an integer from 0 to 1000000000, or \"off\"\nt.conf:1: "
+		"backends[0].servers[0].backup: found \"maybe\"; expected true or false\nt.conf:1: "
+		"backends[0].servers[0].slow_start: found integer 5; expected a "
+		"duration\nt.conf:1: backends[0].servers[0].health.prot: unknown key; did you mean "
 		"\"port\"?");
 }

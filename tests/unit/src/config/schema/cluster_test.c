@@ -125,13 +125,11 @@ Test(config_cluster, wildcard_bind_address_is_refused)
 	case_errors("listeners = (); backends = (); cluster = { name = \"c\"; bind = "
 		    "\"0.0.0.0:7946\"; keys = \"" CASE_KEY "\"; };\n",
 		"t.conf:1: cluster.bind: found \"0.0.0.0:7946\": a wildcard address is not allowed "
-		"here; expected the address at which the other nodes reach this one, such as "
-		"\"10.10.10.10:7946\"");
+		"here; expected the address at which the other nodes reach this one");
 	case_errors("listeners = (); backends = (); cluster = { name = \"c\"; bind = \"*:7946\"; "
 		    "keys = \"" CASE_KEY "\"; };\n",
 		"t.conf:1: cluster.bind: found \"*:7946\": a wildcard address is not allowed here; "
-		"expected the address at which the other nodes reach this one, such as "
-		"\"10.10.10.10:7946\"");
+		"expected the address at which the other nodes reach this one");
 }
 
 Test(config_cluster, cluster_port_cannot_be_the_port_of_a_listener)
@@ -194,9 +192,8 @@ Test(config_cluster, vip_needs_an_address_with_a_prefix_length)
 	case_cluster_errors("vips = ( { address = \"224.0.0.9/24\"; interface = \"lo\"; } );",
 		"t.conf:3: cluster.vips[0].address: found \"224.0.0.9/24\": a multicast "
 		"address; " VIP_EXPECTED);
-	case_cluster_errors("vips = ( { } );",
-		"t.conf:3: cluster.vips[0].address: missing; expected an address with a prefix "
-		"length such as \"10.10.10.100/24\"");
+	case_cluster_errors("vips = ( { } );", "t.conf:3: cluster.vips[0].address: missing; "
+					       "expected an address with a prefix length");
 }
 
 Test(config_cluster, vip_must_differ_from_node_addresses_and_other_vips)
@@ -241,12 +238,11 @@ Test(config_cluster, invalid_choices_and_programs_are_refused)
 	case_cluster_errors("profile = \"fats\"; quorum = \"all\"; gateway = \"10.0.0.1:1\"; "
 			    "notify = \"/nonexistent\";",
 		"t.conf:3: cluster.profile: found \"fats\"; expected \"fast\", \"default\" or "
-		"\"slow\"; did you mean \"fast\"?\n"
-		"t.conf:3: cluster.quorum: found \"all\"; expected \"majority\" or \"none\"\n"
-		"t.conf:3: cluster.gateway: found \"10.0.0.1:1\": invalid IP address; expected an "
-		"address such as \"10.10.10.1\" or \"2001:db8::1\"\n"
-		"t.conf:3: cluster.notify: found \"/nonexistent\": No such file or directory; "
-		"expected an executable such as \"/etc/aegislb/notify\"");
+		"\"slow\"; did you mean \"fast\"?\nt.conf:3: cluster.quorum: found \"all\"; "
+		"expected \"majority\" or \"none\"\nt.conf:3: cluster.gateway: found "
+		"\"10.0.0.1:1\": invalid IP address; expected an address such as \"10.10.10.1\" or "
+		"\"2001:db8::1\"\nt.conf:3: cluster.notify: found \"/nonexistent\": No such file "
+		"or directory; expected an executable");
 }
 
 Test(config_cluster, bind_address_that_is_not_local_gets_a_warning)

@@ -66,8 +66,7 @@ Test(config_http, listener_with_only_local_responses_needs_no_backends)
 	cr_expect_eq(c->n_backends, 0);
 	config_free(c);
 	case_errors("listeners = ( { name = \"l\"; bind = [\"*:80\"]; routes = (); } );",
-		"t.conf:1: backends: missing; expected a list of backends: backends = ( { ... } "
-		");");
+		"t.conf:1: backends: missing; expected a list of backends");
 }
 
 static int find(const struct config *c, const char *host, const char *path)
@@ -124,9 +123,11 @@ Test(config_http, duplicate_host_and_path_are_refused)
 		      "{ host = [\"c\", \"b\"]; path = \"//x\"; " REDIRECT
 		      ",\n{ path = \"/\"; " REDIRECT ",\n{" REDIRECT,
 		"t.conf:2: listeners[0].routes[1].host[1]: b with the path \"/x\" is already "
-		"routed by routes[0] (line 1); each host and path must be unique\n"
+		"routed by routes[0] (line 1); each host and path must be unique, so merge the two "
+		"or give this one another path\n"
 		"t.conf:4: listeners[0].routes[3]: any host with the path \"/\" is already routed "
-		"by routes[2] (line 3); each host and path must be unique");
+		"by routes[2] (line 3); each host and path must be unique, so merge the two or "
+		"give this one another path");
 }
 
 Test(config_http, route_needs_exactly_one_action)
@@ -137,12 +138,11 @@ Test(config_http, route_needs_exactly_one_action)
 		"t.conf:1: listeners[0].routes[0]: has no action; expected exactly one of backend, "
 		"servers, split, redirect or respond\n"
 		"t.conf:2: listeners[0].routes[1]: has both redirect and respond; expected exactly "
-		"one "
-		"of backend, servers, split, redirect or respond\n"
+		"one of backend, servers, split, redirect or respond, so remove one\n"
 		"t.conf:3: listeners[0].routes[2].redirect: has no target; expected scheme, host "
 		"or path\n"
 		"t.conf:4: listeners[0].routes[3].respond: healthy_if cannot be combined with "
-		"other keys");
+		"other keys; remove them");
 }
 
 Test(config_http, invalid_redirects_and_fixed_responses_are_refused)
@@ -152,10 +152,10 @@ Test(config_http, invalid_redirects_and_fixed_responses_are_refused)
 		"name, optionally with a port, such as \"example.com\" or \"example.com:8443\"");
 	expect_errors("{ redirect = { path = \"/a\\r\\nb\"; }; }",
 		"t.conf:1: listeners[0].routes[0].redirect.path: found \"/a\\x0d\\x0ab\"; expected "
-		"a path such as \"/new\", without query");
+		"a path, without query");
 	expect_errors("{ respond = { type = \"a\\nb\"; }; }",
 		"t.conf:1: listeners[0].routes[0].respond.type: found \"a\\x0ab\"; expected a "
-		"media type such as \"text/plain\"");
+		"media type");
 	expect_errors("{ redirect = { scheme = \"ftp\"; status = 200; }; }",
 		"t.conf:1: listeners[0].routes[0].redirect.scheme: found \"ftp\"; expected "
 		"\"https\" or \"http\"\n"
@@ -168,33 +168,31 @@ Test(config_http, invalid_paths_are_refused)
 	expect_errors("{ host = [\"a\"]; path = \"x\"; " REDIRECT
 		      ",\n{ host = [\"b\"]; path = \"/../x\"; " REDIRECT
 		      ",\n{ host = [\"c\"]; path = \"/x?y\"; " REDIRECT,
-		"t.conf:1: listeners[0].routes[0].path: found \"x\"; expected a path such as "
-		"\"/health\", without query, \"..\" and \"//\"\n"
-		"t.conf:2: listeners[0].routes[1].path: found \"/../x\"; expected a path such as "
-		"\"/health\", without query, \"..\" and \"//\"\n"
-		"t.conf:3: listeners[0].routes[2].path: found \"/x?y\"; expected a path such as "
-		"\"/health\", without query, \"..\" and \"//\"");
+		"t.conf:1: listeners[0].routes[0].path: found \"x\"; expected a path, without "
+		"query, \"..\" and \"//\"\nt.conf:2: listeners[0].routes[1].path: found \"/../x\"; "
+		"expected a path, without query, \"..\" and \"//\"\nt.conf:3: "
+		"listeners[0].routes[2].path: found \"/x?y\"; expected a path, without query, "
+		"\"..\" and \"//\"");
 }
 
 Test(config_http, error_for_unencoded_path_characters_suggests_encoding)
 {
 	expect_errors("{ path = \"/a b\"; " REDIRECT ",\n{ path = \"/caf%C3%A9\"; " REDIRECT,
 		"t.conf:1: listeners[0].routes[0].path: found \"/a b\": spaces and special "
-		"characters "
-		"must be encoded as %XX; expected a path such as \"/health\", without query, "
-		"\"..\" and \"//\"");
+		"characters must be encoded as %XX; expected a path, without query, \"..\" and "
+		"\"//\"");
 }
 
 Test(config_http, invalid_path_causes_no_duplicate_route_error)
 {
 	expect_errors("{ path = \"x\"; " REDIRECT ",\n{ path = 5; " REDIRECT ",\n{" REDIRECT
 		      ",\n{" REDIRECT,
-		"t.conf:1: listeners[0].routes[0].path: found \"x\"; expected a path such as "
-		"\"/health\", without query, \"..\" and \"//\"\n"
-		"t.conf:2: listeners[0].routes[1].path: found integer 5; expected a path such as "
-		"\"/health\", without query, \"..\" and \"//\"\n"
-		"t.conf:4: listeners[0].routes[3]: any host with the path \"/\" is already routed "
-		"by routes[2] (line 3); each host and path must be unique");
+		"t.conf:1: listeners[0].routes[0].path: found \"x\"; expected a path, without "
+		"query, \"..\" and \"//\"\nt.conf:2: listeners[0].routes[1].path: found integer 5; "
+		"expected a path, without query, \"..\" and \"//\"\nt.conf:4: "
+		"listeners[0].routes[3]: any host with the path \"/\" is already routed by "
+		"routes[2] (line 3); each host and path must be unique, so merge the two or give "
+		"this one another path");
 }
 
 Test(config_http, passthrough_keys_report_the_mode_that_they_need)
@@ -219,15 +217,13 @@ Test(config_http, framing_headers_and_line_breaks_cannot_be_set)
 		      "value = \"1\"; } );\nresponse_remove = [\"transfer-encoding\", \"a "
 		      "b\"];\nresponse_set = ( { name = \"X\"; value = \"a\\nb\"; } ); }; }",
 		"t.conf:1: listeners[0].routes[0].headers.request_set[0].name: found "
-		"\"Content-Length\": the proxy manages this header itself; expected a header name "
-		"such as \"X-Frame-Options\"\n"
-		"t.conf:2: listeners[0].routes[0].headers.response_remove[0]: found "
+		"\"Content-Length\": the proxy manages this header itself; expected a header "
+		"name\nt.conf:2: listeners[0].routes[0].headers.response_remove[0]: found "
 		"\"transfer-encoding\": the proxy manages this header itself; expected a header "
-		"name such as \"X-Frame-Options\"\n"
-		"t.conf:2: listeners[0].routes[0].headers.response_remove[1]: found \"a b\"; "
-		"expected a header name such as \"X-Frame-Options\"\n"
-		"t.conf:3: listeners[0].routes[0].headers.response_set[0].value: found "
-		"\"a\\x0ab\"; expected a header value without line breaks");
+		"name\nt.conf:2: listeners[0].routes[0].headers.response_remove[1]: found \"a b\"; "
+		"expected a header name\nt.conf:3: "
+		"listeners[0].routes[0].headers.response_set[0].value: found \"a\\x0ab\"; expected "
+		"a header value without line breaks");
 }
 
 /* Sets 16 response headers of 1024 bytes each, except that the last value has `last` bytes. */
@@ -271,8 +267,8 @@ Test(config_http, invalid_rate_limit_settings_are_refused)
 }
 
 #define IN_A_ROUTE                                                                                 \
-	"t.conf:1: listeners[0].rate_limit: a request limit must be set on a route; expected a "   \
-	"connection limit such as { connections = 200; }"
+	"t.conf:1: listeners[0].rate_limit: a request limit must be set on a site or route; a "    \
+	"listener limits connections"
 
 Test(config_http, request_rate_limit_is_refused_on_a_listener)
 {

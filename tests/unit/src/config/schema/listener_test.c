@@ -1,5 +1,4 @@
 #include "../case.h"
-#include "config/middleware/type.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -75,8 +74,7 @@ Test(config_listener, burst_defaults_to_the_connection_count)
 Test(config_listener, bind_is_required)
 {
 	case_errors("backends = (); listeners = (\n{ } );\n",
-		"t.conf:2: listeners[0].bind: missing; expected a list of addresses such as "
-		"[\"*:443\"] or [\"10.10.10.100:443\"]");
+		"t.conf:2: listeners[0].bind: missing; expected a list of addresses");
 }
 
 Test(config_listener, invalid_names_are_refused)
@@ -94,8 +92,7 @@ Test(config_listener, invalid_names_are_refused)
 Test(config_listener, hello_timeout_needs_a_unit)
 {
 	case_listener_errors("timeouts = { hello = 5; };",
-		"t.conf:1: listeners[0].timeouts.hello: found "
-		"integer 5; expected a duration such as \"5s\"");
+		"t.conf:1: listeners[0].timeouts.hello: found integer 5; expected a duration");
 }
 
 Test(config_listener, unknown_mode_gets_a_suggestion)
@@ -111,7 +108,7 @@ Test(config_listener, http_keys_are_refused_in_passthrough_mode)
 			     "= { request = \"5s\"; tunnel = \"1h\"; };\n"
 			     "routes = ( { host = [\"a\"]; path = \"/\"; backend = \"b\"; } );",
 		"t.conf:1: listeners[0].tls: requires mode = \"http\" or \"tcp\"; passthrough, the "
-		"default mode, does not terminate TLS\n"
+		"default mode, does not terminate TLS, so add mode = \"http\"; to the listener\n"
 		"t.conf:1: listeners[0].trusted_proxies: requires mode = \"http\"; this listener "
 		"has mode = \"passthrough\"\n"
 		"t.conf:2: listeners[0].timeouts.request: requires mode = \"http\"; this listener "
@@ -128,36 +125,19 @@ Test(config_listener, http_keys_without_a_mode_suggest_http_mode)
 {
 	case_listener_errors("tls = { };\nroutes = ( { host = [\"a\"]; backend = \"b\"; } );",
 		"t.conf:1: listeners[0].tls: requires mode = \"http\" or \"tcp\"; passthrough, the "
-		"default mode, does not terminate TLS\n"
+		"default mode, does not terminate TLS, so add mode = \"http\"; to the listener\n"
 		"t.conf:2: listeners[0].routes[0].host: requires mode = \"http\"; the default mode "
-		"is \"passthrough\": add mode = \"http\", or use \"sni\"");
+		"is \"passthrough\": add mode = \"http\"; to the listener, or use \"sni\"");
 }
 
 Test(config_listener, unknown_mode_accepts_the_keys_of_all_modes)
 {
-	char expected[2048] =
+	const char *expected =
 		"t.conf:1: listeners[0].mode: found \"https\"; expected \"passthrough\", \"http\" "
 		"or \"tcp\"; did you mean \"http\"?\n"
-		"t.conf:2: listeners[0].colour: unknown key; expected one of name, mode, bind, "
-		"tcp_keepalive, allow, deny, accept_proxy, rate_limit, auto_ban, timeouts, routes, "
-		"default_backend, non_tls_backend, local_hosts, servers, preserve_port, mirror, "
-		"mirror_after, quic, tls, "
-		"trusted_proxies, client_address, forwarded_headers, pass_forwarded, "
-		"abort_on_close, max_head, "
-		"max_headers, via, coalescing, ";
-	size_t n = strlen(expected);
+		"t.conf:2: listeners[0].colour: unknown key; the nearest keys are allow, routes, "
+		"mirror; `aegisctl help listeners` lists all keys";
 
-	for (size_t i = 0; i < config_n_types; i++) {
-		const char *key = config_middleware_types[i]->key.name;
-		char listed[64];
-
-		if (!key)
-			continue;
-		snprintf(listed, sizeof(listed), " %s,", key);
-		if (!strstr(expected, listed))
-			n += (size_t)snprintf(expected + n, sizeof(expected) - n, "%s, ", key);
-	}
-	snprintf(expected + n, sizeof(expected) - n, "middleware");
 	case_listener_errors("mode = \"https\"; tls = { }; rate_limit = { requests = 1; };\n"
 			     "routes = ( { host = [\"a\"]; redirect = { }; } ); colour = 1;",
 		expected);
@@ -197,8 +177,7 @@ Test(config_listener, invalid_bind_addresses_are_refused)
 Test(config_listener, an_empty_bind_is_refused)
 {
 	case_errors("backends = (); listeners = ( { name = \"l\"; bind = []; } );\n",
-		"t.conf:1: listeners[0].bind: found an empty list; expected a list of addresses "
-		"such as [\"*:443\"] or [\"10.10.10.100:443\"]");
+		"t.conf:1: listeners[0].bind: found an empty list; expected a list of addresses");
 }
 
 Test(config_listener, accept_proxy_needs_valid_networks)
@@ -248,7 +227,7 @@ Test(config_listener, unknown_backend_gets_a_suggestion)
 {
 	case_listener_errors("routes = ( { backend = \"bb\"; } ); default_backend = 5;",
 		"t.conf:1: listeners[0].routes[0].backend: found \"bb\"; expected the name of a "
-		"backend\n"
+		"backend in the top-level list \"backends\"\n"
 		"t.conf:1: listeners[0].default_backend: found integer 5; expected the name of a "
 		"backend");
 	case_errors("backends = ( { name = \"aegis\"; servers = ( { name = \"s\"; address = "
@@ -263,9 +242,9 @@ Test(config_listener, route_needs_a_backend)
 {
 	case_listener_errors("routes = ( { sni = [\"a.example\"]; },\n 5 );",
 		"t.conf:1: listeners[0].routes[0].backend: missing; expected the name of a "
-		"backend\n"
-		"t.conf:2: listeners[0].routes[1]: found integer 5; expected a group { key = "
-		"value; ... }");
+		"backend, or servers\n"
+		"t.conf:2: listeners[0].routes[1]: found integer 5; expected a group, which takes "
+		"sni, alpn, backend, servers, balance, allow, deny");
 }
 
 Test(config_listener, sni_names_are_normalized)
@@ -331,8 +310,7 @@ Test(config_listener, empty_sni_list_is_refused)
 {
 	case_listener_errors("routes = ( { sni = []; backend = \"b\"; } );",
 		"t.conf:1: listeners[0].routes[0].sni: found an empty list; expected a list of "
-		"names such as [\"example.com\", \"*.example.com\"]; without sni a route matches "
-		"any name");
+		"names; without sni a route matches any name");
 }
 
 Test(config_listener, elements_of_the_wrong_type_are_named_one_by_one)

@@ -5,9 +5,7 @@
 
 TestSuite(config_redis, .init = case_enter, .fini = case_leave);
 
-#define ADDRESS_EXPECTED                                                                           \
-	"an address such as \"127.0.0.1:6379\" or a socket path such as "                          \
-	"\"/run/redis/redis-server.sock\""
+#define ADDRESS_EXPECTED "an address and a port, or a socket path"
 
 #define ROUTE(limit)                                                                               \
 	"listeners = ( { name = \"l\"; mode = \"http\"; bind = [\"*:80\"]; routes = (\n"           \
@@ -59,7 +57,7 @@ Test(config_redis, errors_do_not_show_the_password)
 	case_errors("redis = { address = \"10.0.0.1:6379\"; user = \"lb\"; password = 123456; "
 		    "};\n" ROUTE(""),
 		"t.conf:1: redis.password: expected a string of 1 to 512 bytes\n"
-		"t.conf:1: redis.user: requires a password");
+		"t.conf:1: redis.user: requires password or password_file");
 	case_errors("redis = { address = \"10.0.0.1:6379\"; password = \"\"; };\n" ROUTE(""),
 		"t.conf:1: redis.password: expected a string of 1 to 512 bytes");
 }
@@ -77,8 +75,8 @@ Test(config_redis, missing_socket_and_ineffective_keys_get_warnings)
 Test(config_redis, invalid_settings_are_refused)
 {
 	case_errors(ROUTE("store = \"redis\";"),
-		"t.conf:2: listeners[0].routes[0].rate_limit.store: found \"redis\"; expected "
-		"\"local\", because Redis is not configured");
+		"t.conf:2: listeners[0].routes[0].rate_limit.store: Redis is not configured; write "
+		"store = \"local\"; here, or add the group \"redis\" at the top level");
 	case_errors("redis = { };\n" ROUTE("store = \"redis\"; on_failure = \"pass\";"),
 		"t.conf:1: redis.address: missing; expected " ADDRESS_EXPECTED "\n"
 		"t.conf:3: listeners[0].routes[0].rate_limit.on_failure: found \"pass\"; expected "

@@ -1,0 +1,173 @@
+"""A first guess gets an error with a line to copy. The file loads once that line stands where the error says."""
+
+import re
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from harness import examples
+from harness.actors import AEGISLB
+from harness.reference import GROUPS, TOP, keys_of
+
+ACME = 'acme = { directory = "internal"; };'
+SERVERS = 'servers = ["127.0.0.1:9000"];'
+ACTIONS = {"servers", "backend", "split", "redirect", "respond"}
+# What the examples of some keys refer to.
+DEFINITIONS = {
+    "backends": 'backends = ( { name = "web"; servers = "127.0.0.1:1"; }, { name = "stable"; servers = "127.0.0.1:2"; },'
+                ' { name = "canary"; servers = "127.0.0.1:3"; } );',
+    "middleware": 'middleware = ( { name = "shared"; compress = true; } );',
+}
+
+
+@pytest.fixture(scope="module")
+def check(tmp_path_factory):
+    """Returns a function that gives the errors of a file, without their file and line."""
+    samples = examples.sample_files(tmp_path_factory.mktemp("guesses"))
+
+    def run(text):
+        with tempfile.TemporaryDirectory() as root:
+            result = examples.run(AEGISLB, examples.install(text, Path(root), samples), "-c")
+        errors = re.findall(r"(?m)^aegislb: (?!warning)\S+:\d+: (.*)", result.stderr)
+        assert result.returncode == (78 if errors else 0), result.stderr
+        return errors
+    return run
+
+
+def file(site="", top="", entry=None):
+    """A file with one site. Its own host, action and `acme` give way to those that the arguments have."""
+    if entry is not None:
+        path = "" if "path" in keys_of(entry) else 'path = "/a";'
+        site += f" paths = ( {{ {path} {entry} }} );"
+    host = "" if "host" in keys_of(site) else 'host = "example.com";'
+    action = "" if ACTIONS & keys_of(site) else SERVERS
+    sites = "" if "sites" in keys_of(top) else f"sites = ( {{ {host} {action} {site} }} );"
+    return f'{sites}\n{top}\n{"" if "acme" in keys_of(top) else ACME}'
+
+
+def defined(top):
+    return top + "".join(text for key, text in DEFINITIONS.items() if key not in keys_of(top))
+
+
+def follow(error, place):
+    """Returns the file with the error's example, in the place that the error names, or else in `place`."""
+    advice, _, example = error.partition(" Example: ")
+    if "top level" in advice:
+        place = "top"
+    elif re.search("on (a|the) site", advice):
+        place = "site"
+    parts = {"top": "", place: example}
+    return file(**{**parts, "top": defined(parts["top"])})
+
+
+def synonyms(*scopes):
+    """The first name of each row that applies in these scopes."""
+    rows = re.findall(r'\{(NULL|"\w*"),\s*" (\w+) ', (TOP / "lib/keydoc/synonyms.c").read_text())
+    return sorted({name for scope, name in rows if scope in ("NULL", *(f'"{name}"' for name in scopes))})
+
+
+@pytest.mark.parametrize("place, scope", [("site", "routes"), ("entry", "routes"), ("top", "")])
+def test_the_names_of_other_proxies_lead_to_a_file_that_loads(check, place, scope):
+    names = synonyms(scope)
+    assert len(names) > 30
+    for name in names:
+        [error] = check(file(**{place: f'{name} = "x";'}))
+        assert f"{name}: unknown key; " in error
+        if " Example: " not in error:
+            assert re.search("remove it|put a web server behind it", error), error
+        elif "cluster" not in error:  # a cluster needs more than one line
+            assert check(follow(error, place)) == [], error
+
+
+def test_a_key_of_a_listener_leads_from_a_site_to_the_listener(check):
+    for key in ("trusted_proxies", "client_address", "accept_proxy", "bind", "max_head", "via", "min_version", "client_ca"):
+        for place in ("site", "top"):
+            [error] = check(file(**{place: f"{key} = 1;"}))
+            assert 'Example: listeners = ( { name = "https"; ' in error and f" {key} = " in error
+            assert check(follow(error, place)) == [], error
+
+
+@pytest.mark.parametrize("listeners, advice", [
+    ('{ name = "https"; via = true; }', 'on the listener "https". Example: trusted_proxies = ["192.0.2.0/24"];'),
+    (f'{{ mode = "tcp"; bind = 5432; {SERVERS} }}',
+     'add this entry to "listeners". Example: { name = "https"; trusted_proxies = ["192.0.2.0/24"]; }'),
+])
+def test_the_advice_does_not_repeat_a_list_that_the_file_has(check, listeners, advice):
+    [error] = check(file('trusted_proxies = ["10.0.0.0/8"];', f"listeners = ( {listeners} );"))
+    assert error.endswith(advice)
+
+
+def test_each_key_of_a_site_shows_its_example_there(check):
+    keys = (GROUPS["listeners.routes"].keys() | GROUPS["backends"].keys() | {"certificates"}) - {"name", "sni", "alpn"}
+    for key in sorted(keys - {"members", "nodes"}):  # these two need a cluster
+        errors = [error for error in check(file(f"{key} = 0.5;", defined(""))) if error.startswith(f"sites[0].{key}")]
+        assert len(errors) == 1 and key in keys_of(errors[0].partition(" Example: ")[2]), errors
+        if key != "acme":  # its wildcard needs DNS
+            assert check(follow(errors[0], "site")) == [], errors
+
+
+@pytest.mark.parametrize("guess, advice", [
+    ('rewrite = "/new";', "which takes strip_prefix, strip_prefix_regex, path, "),
+    ('error_pages = "/e.html";', 'Example: error_pages = ( { statuses = ["5xx"]; file = '),
+    ('request_headers = { X-Env = "prod"; };', "Example: headers = { request_set = "),
+    ('headers = { X-Frame-Options = "DENY"; };', "Example: headers = { response_set = "),
+    ('helth = {};', 'did you mean "health"? `aegisctl help sites` lists all keys. Example: health = {'),
+    ('tls_certificates_folder = "/x";', "the nearest key is certificates; "),
+    ('stiky = true;', 'did you mean "sticky"?'),
+    ('restart = "60s";', "the nearest keys are restart_wait, "),
+    ('origins = ["*"];', 'it belongs in "cors"'),
+    ('weight = 2;', 'it belongs in "servers"'),
+    ('access_log = "/var/log/a.log";', 'use "log.access" at the top level'),
+    ('acme = { email = "a@example.org"; };', "the group belongs at the top level"),
+    ('tls = { cert = "/etc/a.crt"; key = "/etc/a.key"; };', 'use "certificates" on the site itself; remove this "tls"'),
+    ('tls = { ciphers = "HIGH"; };', 'it belongs in "tls" on the listener of the sites'),
+    ('backend = "127.0.0.1:8080";', 'for an address, use "servers"'),
+    ('host = "https://example.com";', 'Example: host = "example.com";'),
+    ('host = "example.com/app";', 'Example: host = "example.com"; path = "/app";'),
+    ('host = "example.com, www.example.com";', "several hosts need a list"),
+    ('host = "example.com:8443";', 'write host = "example.com"; here; the port belongs on the listener of the sites, so '
+     'write this at the top level. Example: listeners = ( { name = "https"; bind = ["*:8443"]; } );'),
+])
+def test_a_guess_on_a_site(check, guess, advice):
+    [error] = check(file(guess, defined("")))
+    assert advice in error
+    assert check(follow(error, "site")) == []
+
+
+def test_a_name_like_no_key_leads_to_the_help(check):
+    [error] = check(file("frobnicate = 1;"))
+    assert re.fullmatch(r"sites\[0\].frobnicate: unknown key; the nearest keys are .*; "
+                        "`aegisctl help sites` lists all keys", error)
+
+
+def test_a_second_listener_on_the_port_of_the_sites(check):
+    listener = 'listeners = ( {{ bind = 443; mode = "http"; routes = (); via = true; {} }} );'.format
+    [error] = check(file(top=listener("")))
+    assert '"sites" already listens on port 443' in error
+    assert check(file(top=listener(error.partition(" Example: ")[2]))) == []
+
+
+def test_passthrough_on_the_port_of_the_sites(check):
+    listeners = ('listeners = ( {{ bind = 443; routes = ( {{ sni = "db.example.com"; servers = "192.0.2.1:443"; }}, {} ); }},'
+                 " {} );").format
+    [error] = check(file(top=listeners("", "")))
+    route, entry = re.search(r"add the route (.*) here.* Example: (.*)", error).groups()
+    assert check(file(top=listeners(route, entry))) == []
+
+
+def test_a_health_check_on_a_tcp_listener(check):
+    listener = 'listeners = ( {{ mode = "tcp"; bind = 5432; {} }} );'.format
+    [error] = check(listener(SERVERS + "health = {};"))
+    reference, backends = re.search(r"servers with (.*) and write this at the top level. Example: (.*)", error).groups()
+    assert check(listener(reference) + backends) == []
+
+
+@pytest.mark.parametrize("docker", ["", 'entrypoint = "websecure";'])
+def test_discovery_alone_leads_to_sites(check, docker):
+    discovery = 'discovery = {{ docker = {{ socket = "/run/none.sock"; {} }}; }};'.format
+    errors = check(discovery(docker))
+    assert errors[0].endswith(" Example: sites = ();")
+    assert not any("passthrough" in error or "backends" in error for error in errors)
+    [error] = check("sites = ();" + discovery('entrypoint = "websecure";'))
+    assert check("sites = ();" + discovery('entrypoint = "websecure";') + error.partition(" Example: ")[2]) == []

@@ -72,7 +72,7 @@ sees_all_subsystems=$sees_all_subsystems'|control/web/(actions|pages|server|stat
 sees_all_subsystems=$sees_all_subsystems'|control/monitoring/stats/(cluster|health|info|metrics|responses|status|table)'
 
 # These folders of lib make no system calls: time, packets and randomness are passed in as arguments.
-pure='sni proxyproto hostmatch http balance health outlier overload prefixset ratelimit wheel ring textbuf gossip elect mirror traefik rollout url'
+pure='sni proxyproto hostmatch http balance health outlier overload prefixset ratelimit wheel ring textbuf gossip elect mirror traefik rollout url keydoc cause'
 system_headers='sys/(socket|epoll|eventfd|time|un|uio|random)\.h|netinet/|netdb\.h|pthread\.h|threads\.h|unistd\.h'
 system_headers=$system_headers'|fcntl\.h|poll\.h|syslog\.h|event2/|openssl/|libconfig\.h|sodium\.h|jansson\.h'
 

@@ -11,7 +11,7 @@ from harness.labs.diagnosis_lab import DiagnosisLab, advice_in
 from harness.labs.endpoints import loopback_namespace
 from harness.labs.mirror_lab import Bed
 
-SOURCE = Path(__file__).parents[3] / "src/runtime/counters.c"
+SOURCE = Path(__file__).parents[3] / "lib/cause/cause.c"
 OWN_TESTS = {"vip_moved", "mirror_stalled", "client_stalled"}  # the last in protection/test_stalled_clients.py
 
 

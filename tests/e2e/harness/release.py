@@ -21,7 +21,7 @@ from harness import debian
 SOURCE = Path(__file__).resolve().parents[3]
 VERSIONS = dict(re.findall(r"(?m)^(\w+) (\S+)$", (SOURCE / "tests/releases.txt").read_text()))
 COMMITS = list(VERSIONS)
-FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH = COMMITS[:6]
+FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH = COMMITS[:7]
 LATEST = COMMITS[-1]
 HELPERS = ["aegislb-acme", "aegislb-alert"]
 PROGRAMS = {commit: ["aegislb", "aegisctl", *([] if commit == FIRST else HELPERS)] for commit in COMMITS}

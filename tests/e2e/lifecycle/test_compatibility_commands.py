@@ -149,6 +149,10 @@ CORRECTED = {release.THIRD: {
     "": r"non_tls_backend takes such clients",  # in any command; this advice did not say whom it admits
 }, release.FIFTH: {
     "": r"fix: use https://",  # a guess is now a "possible remedy"
+}, release.SIXTH: {
+    "": r"use https:// for this port",
+}, release.SEVENTH: {
+    "": r"use https:// for this port",  # the advice now begins with mode = "tcp"
 }}
 
 

@@ -543,8 +543,8 @@ static void write_refusals(struct command *cmd, struct diagnosis *d)
 		}
 	}
 	if (declined)
-		textbuf_str(remark(d),
-			"a PostgreSQL server answered the SSLRequest with \"N\": set ssl = on\n");
+		textbuf_str(remark(d), "a PostgreSQL server answered the SSLRequest with \"N\": "
+				       "set ssl = on, or mode = \"tcp\" on the listener\n");
 	if (found > ERRORS_SHOWN)
 		textbuf_fmt(
 			cmd->out, "refused: %u more (see `show errors`)\n", found - ERRORS_SHOWN);

@@ -2,13 +2,11 @@
 #ifndef CONTROL_MONITORING_FAILURES_ADVICE_H
 #define CONTROL_MONITORING_FAILURES_ADVICE_H
 
+#include "cause/advice.h"
 #include "control/monitoring/failures/certainty.h"
 #include "runtime/counters.h"
 #include "runtime/failure.h"
 #include "textbuf/textbuf.h"
-
-/* BLAME_CLIENT also covers a guard that works as configured. Every public address sees such failures. */
-enum failure_blame { BLAME_CLIENT, BLAME_SERVER, BLAME_NODE };
 
 /* Returns END_REASONS for a cause that only a later release knows. */
 enum end_reason failure_reason(const struct failure *f);

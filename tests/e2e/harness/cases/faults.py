@@ -440,6 +440,8 @@ FAULTS = [
     Fault("http_on_a_tls_port", "not_tls", "use https://", dict(tls="", client={"plain": True}), dict(client={})),
     Fault("http_on_passthrough", "not_tls", "non_tls_backend", dict(PASS, server=ODD, client={"plain": True}),
           dict(listener='non_tls_backend = "$name";')),
+    Fault("plain_protocol_on_passthrough", "not_tls", 'set mode = "tcp"',
+          dict(PASS, server=ODD, client={"plain": True}), dict(mode="tcp")),
     Fault("incomplete_hello", "hello_closed", "check the client",
           dict(PASS, client=send_and_close(lambda lab: wire.client_hello(lab.host)[:40])), dict(client={})),
     Fault("malformed_hello", "hello_malformed", "update the client",

@@ -1,0 +1,87 @@
+/* The causes of the access log, the metrics and `show failures`. */
+#ifndef CAUSE_CAUSE_H
+#define CAUSE_CAUSE_H
+
+/* Why a connection or request ended. cause.c describes each reason. The accounting code tests
+ * the ranges END_HELLO_TIMEOUT to END_PROXY_REFUSED and END_TLS_TIMEOUT to END_TLS_FAILED. */
+enum end_reason {
+	END_CLIENT_CLOSED,
+	END_SERVER_CLOSED,
+	END_CLIENT_RESET,
+	END_SERVER_RESET,
+	END_IDLE_TIMEOUT,
+	END_HALF_CLOSE_TIMEOUT,
+	END_HELLO_TIMEOUT,
+	END_HELLO_CLOSED,
+	END_HELLO_NOT_TLS,
+	END_HELLO_MALFORMED,
+	END_HELLO_TOO_LARGE,
+	END_NO_NAME,
+	END_NO_ROUTE,
+	END_PROXY_MISSING,
+	END_PROXY_MALFORMED,
+	END_PROXY_REFUSED,
+	END_LIMIT_PER_SOURCE,
+	END_LIMIT_RATE,
+	END_LIMIT_MEMORY,
+	END_BANNED,
+	END_NO_SERVER,
+	END_SERVERS_FULL,
+	END_QUEUE_FULL,
+	END_CONNECT_FAILED,
+	END_CONNECT_TIMEOUT,
+	END_SERVER_TLS,
+	END_SERVER_SHUTDOWN,
+	END_STOPPING,
+	END_VIP_MOVED,
+	END_MIRROR_STALLED,
+	END_NO_MEMORY,
+	END_NO_DESCRIPTORS,
+	/* HTTP */
+	END_ANSWERED,
+	END_REQUEST_TIMEOUT,
+	END_REQUEST_CLOSED,
+	END_REQUEST_MALFORMED,
+	END_REQUEST_TOO_LARGE,
+	END_REQUEST_UNSUPPORTED,
+	END_REWRITE_REFUSED,
+	END_MAINTENANCE,
+	END_UNAUTHORIZED,
+	END_AUTH_UNAVAILABLE,
+	END_LIMIT_PASSWORDS,
+	END_SOURCE_REFUSED,
+	END_CLIENT_FLOOD,
+	END_LIMIT_REQUESTS,
+	END_LIMIT_UNKNOWN,
+	END_CHALLENGED,
+	END_ANSWER_TIMEOUT,
+	END_SILENCE_TIMEOUT,
+	END_CLIENT_STALLED,
+	END_ANSWER_MALFORMED,
+	/* TLS termination */
+	END_MISDIRECTED,
+	END_TLS_TIMEOUT,
+	END_TLS_CLOSED,
+	END_TLS_RESET,
+	END_TLS_VERSION,
+	END_TLS_NOTHING_SHARED,
+	END_TLS_CLIENT_ALERT,
+	END_CLIENT_CERT_MISSING,
+	END_CLIENT_CERT_INVALID,
+	END_CLIENT_CERT_EXPIRED,
+	END_CLIENT_CERT_REVOKED,
+	END_CLIENT_CERT_NO_CRL,
+	END_TLS_FAILED,
+	END_REASONS, /* the number of reasons */
+	END_NONE     /* no reason to end: the client is admitted, or the connection continues */
+};
+
+struct end_reason_text {
+	const char *code;    /* two letters, like HAProxy's termination state */
+	const char *name;    /* snake_case, for metrics and JSON */
+	const char *text;    /* a readable description */
+	const char *meaning; /* Markdown, for `aegisctl help` */
+};
+extern const struct end_reason_text end_reasons[END_REASONS];
+
+#endif

@@ -87,3 +87,12 @@ src/build.gen.c: always
 always:
 dist-hook:
 	$(SHELL) $(srcdir)/src/build-id.sh >$(distdir)/BUILD-ID
+
+# `aegisctl help KIND` prints the daemon's PROBLEM_KIND rows.
+nodist_src_libctl_a_SOURCES += src/problem_kinds.gen.c
+EXTRA_DIST += src/ctl/topics/problem-kinds.sh
+CLEANFILES += src/problem_kinds.gen.c src/problem_kinds.gen.c.tmp
+src/problem_kinds.gen.c: src/ctl/topics/problem-kinds.sh $(src_libaegislb_a_SOURCES)
+	@$(MKDIR_P) src
+	$(AM_V_GEN)$(SHELL) $(srcdir)/src/ctl/topics/problem-kinds.sh >$@.tmp
+	@mv $@.tmp $@

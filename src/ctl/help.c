@@ -168,10 +168,21 @@ void help_list(bool all)
 		}
 	}
 	puts("\n`aegisctl help` lists all commands; `aegisctl help COMMAND` gives an example.\n"
+	     "`aegisctl help KEY` explains a configuration key, such as sites, and `aegisctl help\n"
+	     "KIND` a problem or a cause of failure; `help keys`, `problems` and `causes` list "
+	     "them.\n"
 	     "--json prints the result of any command that only reads as JSON.\n"
 	     "SOCKET defaults to $AEGISLB_SOCKET, then to the socket of a daemon that you\n"
 	     "started without root, then to /run/aegislb/aegislb.sock.\n"
 	     "Exit status: 0 success, 64 usage error, 1 command refused or daemon unreachable.");
+}
+
+bool help_is_command(const char *line)
+{
+	for (const struct entry *e = entries; e->usage; e++)
+		if (score(e, line) > 0)
+			return true;
+	return false;
 }
 
 bool help_command(const char *line)

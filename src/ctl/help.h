@@ -7,6 +7,9 @@
 /* Prints the common commands, or all commands, grouped by task. */
 void help_list(bool all);
 
+/* Tests whether help_command() would print something. */
+bool help_is_command(const char *line);
+
 /* Explains the command that `line` starts with, or lists the commands that start with its words.
  * Returns false and prints nothing if there is none. */
 bool help_command(const char *line);

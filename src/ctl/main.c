@@ -14,6 +14,7 @@
 #include "ctl/status.h"
 #include "ctl/status_data.h"
 #include "ctl/terminal.h"
+#include "ctl/topics/topics.h"
 #include "paths/paths.h"
 #include "wording/replies.h"
 
@@ -463,6 +464,24 @@ static int command_help(char *const *words, int n)
 	return EXIT_SUCCESS;
 }
 
+/* A word such as "status" or "cluster" is both a command and a key. */
+static int run_help(char *const *words, int n)
+{
+	bool is_command = n > 1 || help_is_command(words[0]);
+
+	if (is_command)
+		command_help(words, n);
+	if (n > 1 || topics_print(words[0], is_command) || is_command)
+		return EXIT_SUCCESS;
+	if (!topics_nearest(words[0]))
+		return command_help(words, n);
+	fprintf(stderr,
+		"aegisctl: no command, key, problem or cause is named \"%s\"; did you mean "
+		"`aegisctl help %s`?\n",
+		words[0], topics_nearest(words[0]));
+	return EXIT_SUCCESS;
+}
+
 static int run(const struct call *c)
 {
 	if (c->n == 0)
@@ -472,7 +491,7 @@ static int run(const struct call *c)
 		return EXIT_SUCCESS;
 	}
 	if (strcmp(c->words[0], "help") == 0)
-		return command_help(c->words + 1, c->n - 1);
+		return run_help(c->words + 1, c->n - 1);
 	if (asks_for_help(c))
 		return command_help(c->words, c->n);
 	if (strcmp(c->words[0], "import") == 0 && !c->json)

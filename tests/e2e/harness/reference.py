@@ -58,6 +58,17 @@ for _group, _keys in SHARED.items():
     GROUPS[_group] |= {key: GROUPS["listeners.routes"][key] for key in _keys if key not in GROUPS[_group]}
 
 
+def prose(page: Path) -> str:
+    return re.sub(r"(?ms)^ *```.*?^ *```", "", page.read_text())
+
+
+def anchors(page: Path) -> set[str]:
+    """Return the anchors that a forge generates. Repeated headings are numbered."""
+    headings = re.findall(r"(?m)^#+ (.*)", prose(page))
+    names = [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings]
+    return {*names, *(f"{name}-{n}" for name in names for n in range(1, names.count(name)))}
+
+
 def is_list(group: str) -> bool:
     return group in ENTRIES and ENTRIES[group].type.startswith("list")
 

@@ -1,24 +1,13 @@
 """Links in the manual, and the manual's paths in sources and messages, must resolve."""
 
 import re
-from pathlib import Path
 
-TOP = Path(__file__).resolve().parents[3]
+from harness.reference import TOP, anchors, prose
+
 PAGES = [*TOP.glob("*.md"), *TOP.glob("doc/**/*.md"), TOP / "tests/bench/RESULTS.md"]
 USER_PAGES = [*TOP.glob("doc/*.md"), *TOP.glob("doc/reference/*.md")]
 SOURCE_SUFFIXES = {"", ".c", ".h", ".py", ".sh", ".mk", ".md", ".conf", ".in", ".html", ".js", ".yml", ".1", ".5", ".8"}
 NOT_IN_THE_TREE = {"doc/proxy-protocol.txt", "doc/man/aegislb.conf.5"}  # a page of HAProxy, and a generated one
-
-
-def prose(page):
-    return re.sub(r"(?ms)^ *```.*?^ *```", "", page.read_text())
-
-
-def anchors(page):
-    """Return the anchors that a forge generates. Repeated headings are numbered."""
-    headings = re.findall(r"(?m)^#+ (.*)", prose(page))
-    names = [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings]
-    return {*names, *(f"{name}-{n}" for name in names for n in range(1, names.count(name)))}
 
 
 def link_resolves(page, link):

@@ -39,7 +39,7 @@ struct problem {
 };
 
 /* Defines `problem_NAME`. Optional arguments set further members, such as `.affects = "*"`. CONDITION and FIX
- * are Markdown for the manual's table, which contrib/problem-kinds generates from these rows. */
+ * are Markdown for `aegisctl help NAME`, with links that start in doc/. The row must begin a line. */
 #define PROBLEM_KIND(name, level, condition, fix, ...)                                             \
 	const struct problem problem_##name = {.severity = level, .kind = #name, __VA_ARGS__}
 

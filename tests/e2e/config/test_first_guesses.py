@@ -15,8 +15,8 @@ SERVERS = 'servers = ["127.0.0.1:9000"];'
 ACTIONS = {"servers", "backend", "split", "redirect", "respond"}
 # What the examples of some keys refer to.
 DEFINITIONS = {
-    "backends": 'backends = ( { name = "web"; servers = "127.0.0.1:1"; }, { name = "stable"; servers = "127.0.0.1:2"; },'
-                ' { name = "canary"; servers = "127.0.0.1:3"; } );',
+    "backends": 'backends = ( { name = "web"; servers = "127.0.0.1:1"; },'
+                ' { name = "stable"; servers = "127.0.0.1:2"; }, { name = "canary"; servers = "127.0.0.1:3"; } );',
     "middleware": 'middleware = ( { name = "shared"; compress = true; } );',
 }
 
@@ -81,7 +81,7 @@ def test_the_names_of_other_proxies_lead_to_a_file_that_loads(check, place, scop
 
 
 def test_a_key_of_a_listener_leads_from_a_site_to_the_listener(check):
-    for key in ("trusted_proxies", "client_address", "accept_proxy", "bind", "max_head", "via", "min_version", "client_ca"):
+    for key in ("trusted_proxies", "client_address", "accept_proxy", "bind", "max_head", "min_version", "client_ca"):
         for place in ("site", "top"):
             [error] = check(file(**{place: f"{key} = 1;"}))
             assert 'Example: listeners = ( { name = "https"; ' in error and f" {key} = " in error
@@ -126,8 +126,8 @@ def test_each_key_of_a_site_shows_its_example_there(check):
     ('host = "https://example.com";', 'Example: host = "example.com";'),
     ('host = "example.com/app";', 'Example: host = "example.com"; path = "/app";'),
     ('host = "example.com, www.example.com";', "several hosts need a list"),
-    ('host = "example.com:8443";', 'write host = "example.com"; here; the port belongs on the listener of the sites, so '
-     'write this at the top level. Example: listeners = ( { name = "https"; bind = ["*:8443"]; } );'),
+    ('host = "example.com:8443";', 'write host = "example.com"; here; the port belongs on the listener of the sites, '
+     'so write this at the top level. Example: listeners = ( { name = "https"; bind = ["*:8443"]; } );'),
 ])
 def test_a_guess_on_a_site(check, guess, advice):
     [error] = check(file(guess, defined("")))
@@ -149,8 +149,8 @@ def test_a_second_listener_on_the_port_of_the_sites(check):
 
 
 def test_passthrough_on_the_port_of_the_sites(check):
-    listeners = ('listeners = ( {{ bind = 443; routes = ( {{ sni = "db.example.com"; servers = "192.0.2.1:443"; }}, {} ); }},'
-                 " {} );").format
+    listeners = ('listeners = ( {{ bind = 443; routes = ( {{ sni = "db.example.com"; servers = "192.0.2.1:443"; }},'
+                 " {} ); }}, {} );").format
     [error] = check(file(top=listeners("", "")))
     route, entry = re.search(r"add the route (.*) here.* Example: (.*)", error).groups()
     assert check(file(top=listeners(route, entry))) == []

@@ -62,7 +62,8 @@ def test_explain_prints_the_same(commit, source, part, tmp_path):
             check = examples.run(AEGISLB, file, "-c")
             assert check.returncode == 0 or examples.run(tree / "aegislb", file, "-c").returncode, text + check.stderr
             if commit == release.LATEST and source != "corpus" and warned_keys(check):
-                assert warned_keys(check) <= warned_keys(examples.run(tree / "aegislb", file, "-c")), text + check.stderr
+                before = examples.run(tree / "aegislb", file, "-c")
+                assert warned_keys(check) <= warned_keys(before), text + check.stderr
             for query in examples.queries(text):
                 old, new = (result_of(program, file, query, commit) for program in (tree / "aegislb", AEGISLB))
                 assert new == old, f"{query}\n{text}"

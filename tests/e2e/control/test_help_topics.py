@@ -73,7 +73,7 @@ def test_every_kind_of_problem_is_explained():
     assert len(kinds) > 50 and sorted(listed("problems")) == sorted(kinds)
     for kind, severity in kinds.items():
         text = help_of(kind)
-        assert re.search(rf"(?ms)^{kind}, a kind of problem\n\n\S.*^Severity: {severity.lower()}\n.*^Fix: +\S", text), text
+        assert re.search(rf"(?ms)^{kind}, a kind of problem\n\n\S.*^Severity: {severity.lower()}\n.*^Fix: +\S", text)
         assert_pages_exist(text)
 
 
@@ -82,14 +82,14 @@ def test_every_cause_is_explained_by_name_and_by_code():
     assert len(causes) == (TOP / "lib/cause/cause.c").read_text().count("[END_") - 1  # one is the table's size
     for cause, code in causes:
         text = help_of(cause)
-        assert re.search(rf"(?ms)^{cause}, a cause.*\n\n\S.*^End code: {code}\nFix: +\S", text) and "<" not in text, text
+        assert re.search(rf"(?ms)^{cause}, a cause.*\n\n\S.*^End code: {code}\nFix: +\S", text) and "<" not in text
         assert_pages_exist(text)
     assert help_of("SC") == help_of("connect_failed") and help_of("SC") in (TOP / "doc/access-log.md").read_text()
 
 
 @pytest.mark.parametrize("start, words", [
-    ("trusted", ["trusted_proxies"]), ("backends.health.ex", ["backends.health.expect", "backends.health.expect_body",
-                                                              "backends.health.expect_hex", "backends.health.expect_reply"]),
+    ("trusted", ["trusted_proxies"]),
+    ("backends.health.send", ["backends.health.send", "backends.health.send_hex"]),
     ("no_quo", ["no_quorum"]), ("connect_f", ["connect_failed"]), ("diagn", ["diagnose"]),
 ])
 def test_completion_offers_the_topics(start, words):

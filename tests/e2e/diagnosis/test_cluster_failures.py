@@ -76,6 +76,24 @@ def test_a_member_of_an_older_release_is_named(labs):
     assert f"the failures of {old.name} are unknown" in new.ask(f"diagnose {A}")
 
 
+@pytest.mark.parametrize("is_old", [False, True])
+def test_a_refused_preflight_goes_only_to_members_that_understand_it(labs, is_old):
+    def keys(node):
+        report = json.loads(node.ask("show failures json"))
+        return None if report["missing"] else [failure["key"] for failure in report["failures"]]
+
+    lab = labs("pair", quic="", routes=routes(route(A, 'cors = { origins = ["https://app.example"]; };'), B))
+    first, other = lab.nodes
+    if is_old:
+        other.program = str(release.built_tree(release.SEVENTH) / "aegislb")
+    lab.start()
+    with lab.connect_to(first, A) as connection:
+        asked = [("Origin", "https://app.example"), ("Access-Control-Request-Method", "PUT")]
+        assert connection.ask_1("OPTIONS", A, "/", None, asked).status == 200
+    wait_until(lambda: keys(first) == ["cors.methods"], 30, "the preflight")
+    wait_until(lambda: keys(other) == ([] if is_old else ["cors.methods"]), 30, "the other node's list")
+
+
 @pytest.mark.parametrize("layout", ["pair", "tiers"])
 def test_another_nodes_allow_refuses_the_test_request(labs, layout):
     def refused():

@@ -77,6 +77,27 @@ static bool has_sites(const config_setting_t *s)
 	return config_lookup(s->config, "sites") || !config_lookup(s->config, "listeners");
 }
 
+/* A setting of a plain site, or of a file that has only those, concerns the plain listener. */
+static const char *sites_listener_for(
+	struct config_reader *r, const config_setting_t *s, const struct keydoc *key)
+{
+	const config_setting_t *list = config_lookup(s->config, "listeners"), *listener;
+	bool has_https = !config_lookup(s->config, "sites");
+
+	if (text_starts(key->path, "listeners.tls") || text_eq(key->path, "listeners.quic"))
+		return SITES_LISTENER;
+	while (s && config_setting_parent(s) != list)
+		s = config_setting_parent(s);
+	for (unsigned i = 0; (listener = tree_element(list, i)) != NULL; i++) {
+		const char *name = tree_first(r, config_member(listener, "name"));
+
+		if (listener == s && text_eq(name, SITES_PLAIN_LISTENER))
+			return SITES_PLAIN_LISTENER;
+		has_https |= text_eq(name, SITES_LISTENER);
+	}
+	return has_https ? SITES_LISTENER : SITES_PLAIN_LISTENER;
+}
+
 /* Places a key of a route, listener or backend that does not enclose `s`. */
 static struct config_placement place_elsewhere(struct config_reader *r, const config_setting_t *s,
 	bool is_on_listener, const struct keydoc *key, const char *line)
@@ -90,8 +111,9 @@ static struct config_placement place_elsewhere(struct config_reader *r, const co
 		return (struct config_placement){" on a route of a listener", line};
 	if (key->is_for_streams)
 		return (struct config_placement){" on a passthrough or TCP listener", line};
-	return has_sites(s) ? config_place_on_sites_listener(r, s, SITES_LISTENER, line)
-			    : (struct config_placement){" on a listener", line};
+	return has_sites(s)
+		       ? config_place_on_sites_listener(r, s, sites_listener_for(r, s, key), line)
+		       : (struct config_placement){" on a listener", line};
 }
 
 struct config_placement config_placement(
@@ -106,7 +128,8 @@ struct config_placement config_placement(
 	if (!way->is_found && on_site.is_found && has_sites(s) && !is_on_listener) {
 		way->outer = on_site.outer;
 		way->downs = on_site.downs;
-		return (struct config_placement){" on a site", keydoc_example(way->key, way->outer, line)};
+		return (struct config_placement){
+			" on a site", keydoc_example(way->key, way->outer, line)};
 	}
 	keydoc_example(way->key, way->outer, line);
 	if (!way->is_found)

@@ -112,11 +112,9 @@ static const char *variable_hint(const struct config_reader *r, const config_set
 	return "; in this key, put an environment variable outside the quotes";
 }
 
-/* A file that the sandbox hides seems to be missing or forbidden, although the user can see it. */
-static const char *sandbox_hint(struct config_reader *r, const config_setting_t *s)
+const char *config_sandbox_hint(struct config_reader *r, const char *path)
 {
-	const struct config_note *note = config_setting_get_hook(s);
-	const char *hint = note && note->path ? paths_sandbox_hint(note->path) : "";
+	const char *hint = path ? paths_sandbox_hint(path) : "";
 
 	return hint[0] ? arena_printf(r->scratch, "; %s", hint) : "";
 }
@@ -127,12 +125,12 @@ static const char *with_example(struct config_reader *r, const char *text, const
 {
 	if (!example || r->is_discovery)
 		return text;
-	return arena_printf(r->scratch, "%s%s Example: %s", text,
-		text_ends(text, "?") ? "" : ".", example);
+	return arena_printf(
+		r->scratch, "%s%s Example: %s", text, text_ends(text, "?") ? "" : ".", example);
 }
 
 static void add_message(struct config_reader *r, enum config_severity severity,
- const config_setting_t *at, const char *example, const char *fmt, va_list ap)
+	const config_setting_t *at, const char *example, const char *fmt, va_list ap)
 {
 	bool is_error = config_is_error(severity);
 	size_t *count = is_error ? &r->errors->n_errors : &r->errors->n_warnings;
@@ -152,7 +150,8 @@ static void add_message(struct config_reader *r, enum config_severity severity,
 	}
 	where = config_path_text(at, path);
 	vsnprintf(own, sizeof(own), fmt, ap);
-	text = arena_printf(r->scratch, "%s%s%s", own, is_error ? variable_hint(r, at) : "", sandbox_hint(r, at));
+	text = arena_printf(r->scratch, "%s%s%s", own, is_error ? variable_hint(r, at) : "",
+		config_sandbox_hint(r, note ? note->path : NULL));
 	config_errors_add(r->errors, severity, config_place_of(r, at), "%s%s%s", where,
 		*where ? ": " : "", with_example(r, text, example));
 }
@@ -200,7 +199,11 @@ const char *config_example(struct config_reader *r, const config_setting_t *s, c
 	if (!doc)
 		return NULL;
 	/* An example would not help if it is what the file has. */
-	return !key && value && text_eq(doc->example, arena_printf(r->scratch, "%s = \"%s\";", keydoc_name(doc), value)) ? NULL : doc->example;
+	return !key && value &&
+			       text_eq(doc->example, arena_printf(r->scratch, "%s = \"%s\";",
+							     keydoc_name(doc), value))
+		       ? NULL
+		       : doc->example;
 }
 
 void config_warning_of_key_type(
@@ -308,7 +311,8 @@ void config_error_found(struct config_reader *r, const config_setting_t *at, con
 {
 	char buf[FOUND_MAX];
 
-	config_error_as(r, CONFIG_ERROR, at, config_example(r, at, NULL), "found %s; expected %s", found(r, at, buf), expected);
+	config_error_as(r, CONFIG_ERROR, at, config_example(r, at, NULL), "found %s; expected %s",
+		found(r, at, buf), expected);
 }
 
 void config_error_why(
@@ -316,7 +320,8 @@ void config_error_why(
 {
 	char buf[FOUND_MAX];
 
-	config_error_as(r, CONFIG_ERROR, at, config_example(r, at, NULL), "found %s: %s; expected %s", found(r, at, buf), why, expected);
+	config_error_as(r, CONFIG_ERROR, at, config_example(r, at, NULL),
+		"found %s: %s; expected %s", found(r, at, buf), why, expected);
 }
 
 void config_error_too_many(struct config_reader *r, const config_setting_t *list, uint64_t limit)
@@ -326,17 +331,19 @@ void config_error_too_many(struct config_reader *r, const config_setting_t *list
 
 	at.order = 0;
 	config_errors_add(r->errors, CONFIG_ERROR, at, "%s: found %d elements; the limit is %llu",
-		config_path_text(list, path), config_setting_length(list), (unsigned long long)limit);
+		config_path_text(list, path), config_setting_length(list),
+		(unsigned long long)limit);
 }
 
-void config_error_missing_with(struct config_reader *r, const config_setting_t *group, const char *key,
-	const char *expected, const char *example)
+void config_error_missing_with(struct config_reader *r, const config_setting_t *group,
+	const char *key, const char *expected, const char *example)
 {
 	char path[CONFIG_PATH_TEXT_SIZE];
 	const char *where = config_path_text(group, path);
 
 	config_errors_add(r->errors, CONFIG_UNDEFINED, config_place_of(r, group),
-		"%s%s%s: missing; expected %s", where, *where ? "." : "", key, with_example(r, expected, example));
+		"%s%s%s: missing; expected %s", where, *where ? "." : "", key,
+		with_example(r, expected, example));
 }
 
 void config_error_missing(struct config_reader *r, const config_setting_t *group, const char *key,

@@ -50,8 +50,8 @@ struct config_note {
 	size_t n_aliases;
 	bool is_duration;
 	bool is_unwritten; /* the file has only its value, as in servers = ["ADDRESS"] */
-	bool is_default; /* added by --print-config; a message about it only drops it */
-	bool is_dropped; /* not printed */
+	bool is_default;   /* added by --print-config; a message about it only drops it */
+	bool is_dropped;   /* not printed */
 };
 
 /* Returns a setting's note, and creates it in r->scratch if necessary. */
@@ -99,6 +99,10 @@ void config_error_as(struct config_reader *r, enum config_severity severity,
  * Returns NULL if there is none that would help. */
 const char *config_example(struct config_reader *r, const config_setting_t *s, const char *key);
 
+/* A file that systemd's sandbox hides seems to be missing, although the user can see it. Returns a clause
+ * that says so, or "". Messages about the setting that names the file get it without this call. */
+const char *config_sandbox_hint(struct config_reader *r, const char *path);
+
 /* Describes a value for a message, without revealing a secret. The result lives in r->scratch. */
 const char *config_found(struct config_reader *r, const config_setting_t *s);
 
@@ -115,8 +119,8 @@ void config_error_missing(struct config_reader *r, const config_setting_t *group
 	const char *expected);
 
 /* Does the same with another example, for a key that has a simpler alternative. */
-void config_error_missing_with(struct config_reader *r, const config_setting_t *group, const char *key,
-	const char *expected, const char *example);
+void config_error_missing_with(struct config_reader *r, const config_setting_t *group,
+	const char *key, const char *expected, const char *example);
 
 /* Reports a list that exceeds its limit. This error is printed first. */
 void config_error_too_many(struct config_reader *r, const config_setting_t *list, uint64_t limit);

@@ -43,6 +43,12 @@ static void add_name(struct names *names, const char *name)
 		names->all[names->n++] = name;
 }
 
+static bool is_moved_from_routes(const struct keydoc *key)
+{
+	return text_starts(key->path, "backends.") ? !strchr(key->path + strlen("backends."), '.')
+						   : strstr(key->also_in, " sites ") != NULL;
+}
+
 /* The table of a route lacks the keys that the short forms move to a backend or a listener. */
 static struct names names_of(const struct keydoc *group, const struct config_key *keys)
 {
@@ -52,9 +58,8 @@ static struct names names_of(const struct keydoc *group, const struct config_key
 		if (keys->type != CONFIG_HTTP && keys->type != CONFIG_PASSTHROUGH)
 			add_name(&names, keys->name);
 	for (const struct keydoc *key = keydoc_entries; keydoc_is_owner(group) && key->path; key++)
-		if (!text_starts(key->path, "listeners.") || strstr(key->also_in, " sites "))
-			if (keydoc_is_in(group, key))
-				add_name(&names, keydoc_name(key));
+		if (is_moved_from_routes(key) && keydoc_is_in(group, key))
+			add_name(&names, keydoc_name(key));
 	return names;
 }
 

@@ -106,15 +106,16 @@ static const config_setting_t *setting_of(const struct loading *l, const char *p
 static void on_file_problem(void *arg, const char *path, const char *why, bool is_warning)
 {
 	const struct loading *l = arg;
+	const config_setting_t *at = setting_of(l, path);
 	char quoted[CONFIG_QUOTED_MAX];
 
 	config_quoted(path, quoted);
 	if (is_warning)
-		config_warning_unlisted(l->r, setting_of(l, path), "skipped %s: %s", quoted, why);
+		config_warning_unlisted(l->r, at, "skipped %s: %s", quoted, why);
 	else
-		config_error(l->r, setting_of(l, path),
-			"%s: %s; expected a certificate, its chain and its key in PEM", quoted,
-			why);
+		config_error(l->r, at,
+			"%s: %s; expected a certificate, its chain and its key in PEM%s", quoted,
+			why, config_note(l->r, at)->path ? "" : config_sandbox_hint(l->r, path));
 }
 
 /* Returns the running certificates of the listener that has this `tls` group, or NULL. */

@@ -57,7 +57,8 @@ static void remove_schemes(struct config_reader *r, const config_setting_t *site
 		const char *name = after_scheme(host, SCHEME);
 
 		name = name ? name : after_scheme(host, "https://"); /* already reported */
-		if (name)
+		/* With a port or a path, the error should quote what the file has. */
+		if (name && (name[0] == '[' || !strpbrk(name, ":/")))
 			config_setting_set_string(host, arena_strdup(r->scratch, name));
 	}
 }

@@ -4,92 +4,132 @@
 #include "config/reader/placement.h"
 #include "config/sites/sites.h"
 
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #define INNER_ADDRESS "\"127.0.0.2:10443\""
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.*"
 
-static void refuse_port(struct config_reader *r, const config_setting_t *s, const char *host,
-	const char *port, bool is_plain)
+/* The parts of a URL that was given as a host. */
+struct url {
+	struct span name;
+	unsigned long port; /* 0: none */
+	const char *path;   /* "": none */
+	bool has_scheme, is_plain;
+};
+
+static bool parse_url(const char *text, struct url *ret)
 {
-	const char *bind = arena_printf(r->scratch, "bind = [\"*:%s\"];", port);
+	const char *scheme_end = strstr(text, "://");
+	const char *name = scheme_end ? scheme_end + strlen("://") : text;
+	const char *rest = name + strspn(name, NAME_BYTES);
+	size_t digits = *rest == ':' ? strspn(rest + 1, "0123456789") : 0;
+
+	*ret = (struct url){.name = span_of(name, (size_t)(rest - name)),
+		.port = digits > 0 ? strtoul(rest + 1, NULL, 10) : 0,
+		.path = digits > 0 ? rest + 1 + digits : rest,
+		.has_scheme = scheme_end != NULL};
+	ret->is_plain =
+		scheme_end ? strncasecmp(text, "http://", strlen("http://")) == 0 : ret->port == 80;
+	return ret->port <= UINT16_MAX && strchr("/", ret->path[0]);
+}
+
+static void refuse_port(
+	struct config_reader *r, const config_setting_t *s, const char *host, const struct url *url)
+{
+	const char *bind = arena_printf(r->scratch, "bind = [\"*:%lu\"];", url->port);
 	struct config_placement at = {" on the listener", bind};
 
 	if (config_key_path(s).keys[0] == keydoc_find("sites"))
 		at = config_place_on_sites_listener(
-			r, s, is_plain ? SITES_PLAIN_LISTENER : SITES_LISTENER, bind);
+			r, s, url->is_plain ? SITES_PLAIN_LISTENER : SITES_LISTENER, bind);
 	config_error_as(r, CONFIG_ERROR, s, at.example,
 		"found %s; a host has no port, so write %s here; the port belongs%s",
-		config_found(r, s), host, at.where);
+		config_found(r, s), url->name.n > 0 ? host : "only the name", at.where);
 }
 
 bool config_refuse_url_as_host(struct config_reader *r, const config_setting_t *s)
 {
-	const char *text = config_setting_get_string(s), *name, *rest, *host, *port;
-	size_t digits;
-	bool is_plain;
+	const char *text = config_setting_get_string(s), *host;
+	bool is_site = config_key_path(s).keys[0] == keydoc_find("sites");
+	struct url url;
 
 	if (!text || config_variable_in(r, s))
 		return false;
-	name = strstr(text, "://") ? strstr(text, "://") + strlen("://") : text;
-	rest = name + strspn(name, NAME_BYTES);
-	is_plain = strncasecmp(text, "http://", strlen("http://")) == 0;
-	host = arena_printf(r->scratch, "host = \"%.*s\";", (int)(rest - name), name);
-	digits = *rest == ':' ? strspn(rest + 1, "0123456789") : 0;
-	port = arena_printf(r->scratch, "%.*s", (int)digits, rest + (digits > 0));
-	if (*rest == ',' || *rest == ' ')
+	if (strpbrk(text, ", ")) {
 		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
 			"found %s; several hosts need a list", config_found(r, s));
-	else if (digits > 0 && !text_eq(port, "443") && !text_eq(port, "80"))
-		refuse_port(r, s, rest > name ? host : "only the name", port, is_plain);
-	else if (rest > name && *rest == '/' && rest[1])
+		return true;
+	}
+	if (!parse_url(text, &url))
+		return false;
+	host = arena_printf(r->scratch, "host = \"%s%.*s\";",
+		url.is_plain && is_site ? "http://" : "", (int)url.name.n,
+		(const char *)url.name.p);
+	if (url.port > 0 && url.port != (url.is_plain ? 80 : 443))
+		refuse_port(r, s, host, &url);
+	else if (url.name.n == 0 || !(url.has_scheme || url.port > 0 || url.path[0]))
+		return false;
+	else if (url.path[0] && url.path[1])
 		config_error_as(r, CONFIG_ERROR, s,
 			arena_printf(r->scratch, "%s path = \"%.*s\";", host,
-				(int)strspn(rest, NAME_BYTES "/"), rest),
+				(int)strspn(url.path, NAME_BYTES "/"), url.path),
 			"found %s; the path has its own key", config_found(r, s));
-	else if (rest > name && (digits > 0 || *rest == '/' || (!*rest && name > text)))
-		config_error_as(r, CONFIG_ERROR, s,
-			text_eq(port, "80") && config_key_path(s).keys[0] == keydoc_find("sites")
-				? arena_printf(r->scratch, "host = \"http://%.*s\";",
-					  (int)(rest - name), name)
-				: host,
-			"found %s; expected a host name without a scheme or port",
-			config_found(r, s));
 	else
-		return false;
+		config_error_as(r, CONFIG_ERROR, s, host,
+			"found %s; expected a host name, not a URL", config_found(r, s));
 	return true;
 }
 
-/* Returns the listener whose `bind` is or contains `s`, or NULL. */
-static const struct config_listener *listener_of(struct config_reader *r, const config_setting_t *s)
+/* Returns the listener that contains `s`, or NULL. */
+static const config_setting_t *listener_of(const config_setting_t *s)
 {
 	const config_setting_t *list = config_lookup(s->config, "listeners");
 
 	while (s && config_setting_parent(s) != list)
 		s = config_setting_parent(s);
-	return s && list ? &r->config->listeners[config_setting_index(s)] : NULL;
+	return list ? s : NULL;
+}
+
+/* A listener that says nothing about its traffic is probably meant to change that of the sites. */
+static bool could_serve_sites(const config_setting_t *s, const struct config_listener *l)
+{
+	return l->mode == MODE_HTTP ||
+	       (!config_member(s, "mode") && !config_member(s, "default_backend") &&
+		       l->n_routes == 0);
 }
 
 bool config_refuse_port_of_sites(struct config_reader *r, const config_setting_t *own,
 	const config_setting_t *other, unsigned port)
 {
-	const struct config_listener *l = listener_of(r, own), *of_sites = listener_of(r, other);
+	const config_setting_t *own_group = listener_of(own), *other_group = listener_of(other);
+	const struct config_listener *l, *of_sites;
 
-	if (!l || !of_sites || !of_sites->name || !config_note(r, other)->origin)
+	/* Only `sites` adds a listener. One that the file names has its settings already. */
+	if (!own_group || !other_group || !config_note(r, other_group)->origin)
 		return false;
-	if (l->mode == MODE_PASSTHROUGH && l->n_routes > 0 && text_eq(of_sites->name, SITES_LISTENER))
+	l = &r->config->listeners[config_setting_index(own_group)];
+	of_sites = &r->config->listeners[config_setting_index(other_group)];
+	if (l->mode == MODE_PASSTHROUGH && l->n_routes > 0 &&
+		text_eq(of_sites->name, SITES_LISTENER))
 		config_error_as(r, CONFIG_ERROR, own,
 			"{ name = \"" SITES_LISTENER "\"; bind = " INNER_ADDRESS
 			"; accept_proxy = [\"127.0.0.0/8\"]; }",
-			"\"sites\" already listens on port %u; to put the sites behind this listener, "
+			"\"sites\" already listens on port %u; to put the sites behind this "
+			"listener, "
 			"add the route { servers = [" INNER_ADDRESS "]; proxy_protocol = \"v2\"; } "
 			"here, and one more entry to \"listeners\"",
 			port);
-	else
+	else if (could_serve_sites(own_group, l))
 		config_error_as(r, CONFIG_ERROR, own,
 			arena_printf(r->scratch, "name = \"%s\";", of_sites->name),
-			"\"sites\" already listens on port %u; to change that listener, give this one "
-			"its name",
+			"\"sites\" already listens on port %u; use another port, or give this "
+			"listener "
+			"the name of that one to change it",
 			port);
+	else
+		config_error_as(r, CONFIG_ERROR, own, config_example(r, own, NULL),
+			"\"sites\" already listens on port %u; use another port", port);
 	return true;
 }

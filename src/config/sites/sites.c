@@ -93,7 +93,7 @@ static void expand_https(struct config_reader *r, config_setting_t *sites, confi
 		    !config_member(tls, "acme");
 	for (unsigned i = 0; (site = tree_element(sites, i)) != NULL; i++) {
 		if (!config_setting_is_group(site))
-			config_error_found(r, site, "a group { host = ...; servers = [...]; }");
+			config_error_found(r, site, "a group");
 		else if (!config_site_is_plain(site) &&
 			 (route = tree_append(r, https, "routes", site)) != NULL)
 			expand_site(r, site, route, tls);

@@ -124,6 +124,10 @@ def test_each_key_of_a_site_shows_its_example_there(check):
     ('tls = { ciphers = "HIGH"; };', 'it belongs in "tls" on the listener of the sites'),
     ('backend = "127.0.0.1:8080";', 'for an address, use "servers"'),
     ('host = "https://example.com";', 'Example: host = "example.com";'),
+    ('host = "http://example.com/";', 'found "http://example.com/"; expected a host name, not a URL. '
+     'Example: host = "http://example.com";'),
+    ('host = "http://example.com:8080";', 'write host = "http://example.com"; here; the port belongs on the listener '
+     'of the sites, so write this at the top level. Example: listeners = ( { name = "http"; bind = ["*:8080"]; } );'),
     ('host = "example.com/app";', 'Example: host = "example.com"; path = "/app";'),
     ('host = "example.com, www.example.com";', "several hosts need a list"),
     ('host = "example.com:8443";', 'write host = "example.com"; here; the port belongs on the listener of the sites, '
@@ -133,6 +137,24 @@ def test_a_guess_on_a_site(check, guess, advice):
     [error] = check(file(guess, defined("")))
     assert advice in error
     assert check(follow(error, "site")) == []
+
+
+@pytest.mark.parametrize("host", ["https://admin:12345@example.com", "2001:0db8::1"])
+def test_digits_in_a_host_are_not_always_a_port(check, host):
+    [error] = check(file(f'host = "{host}";'))
+    assert "bind" not in error and "12345" not in error
+
+
+@pytest.mark.parametrize("place", ["site", "top"])
+def test_a_plain_site_leads_to_the_plain_listener(check, place):
+    parts = {"site": "", place: "trusted_proxies = 1;"}
+    [error] = check(file(**{**parts, "site": parts["site"] + 'host = "http://example.com";'}))
+    assert 'Example: listeners = ( { name = "http"; trusted_proxies' in error
+
+
+def test_a_tcp_listener_on_the_port_of_the_sites_needs_another(check):
+    [error] = check(file(top=f'listeners = ( {{ bind = 443; mode = "tcp"; {SERVERS} }} );'))
+    assert error.endswith('use another port. Example: bind = ["*:8443"];')
 
 
 def test_a_name_like_no_key_leads_to_the_help(check):

@@ -10,6 +10,9 @@
 #define CERTIFICATE_NAMES                                                                          \
 	" certs cert crt certfile certificatefile keyfile privatekey privkey sslcertificate "      \
 	"sslcertificatekey "
+/* The listener's own client_ca would lock the visitors of all other sites out. */
+#define CLIENT_HOSTS "listeners.tls.client_hosts"
+#define CLIENT_CA_NAMES " clientca clientauth sslclientcertificate sslverifyclient mtls "
 #define NO_FILES "; put a web server behind it: see doc/migration.md#static-files"
 
 const struct keydoc_synonym keydoc_synonyms[] = {
@@ -24,7 +27,11 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 		"that takes the application's port, and `aegisctl help sites` shows how to listen "
 		"on "
 		"another one"},
-	{"routes", " mode ", "listeners", "a site always serves HTTP"},
+	{"sites", " mode tcp ", "listeners", "a site always serves HTTP"},
+	{"sites", " passthrough tlspassthrough snipassthrough sslpreread ", ROUTE "sni",
+		"a site always terminates TLS"},
+	{"routes", CLIENT_CA_NAMES, CLIENT_HOSTS, NULL},
+	{"routes", " websockettimeout wstimeout ", ROUTE "timeouts.tunnel", NULL},
 	{"routes", " usebackend ", ROUTE "backend", NULL},
 	{"routes", " location locations handle handlepath route routes ", ROUTE "paths", NULL},
 	{"routes", " pathprefix prefix ", ROUTE "path", NULL},
@@ -65,6 +72,7 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 	{"servers", " url host ip port ", "backends.servers.address", NULL},
 	{"servers", " maxconn maxconns ", "backends.servers.max_connections", NULL},
 	{"servers", " tls ssl ", "backends.tls", NULL},
+	{"backends.tls", CLIENT_CA_NAMES, CLIENT_HOSTS, NULL},
 	{"tls", " certificate key " CERTIFICATE_NAMES, CERTIFICATES ".key", NULL},
 	{"tls", " cert crt certfile ", "backends.tls.certificate", NULL},
 	{"tls", " keyfile ", "backends.tls.key", NULL},
@@ -78,6 +86,10 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 		"append the intermediate certificates to the certificate's file"},
 	{"auth", " username password ", ROUTE "auth.entries",
 		"`htpasswd -nB NAME` prints an entry"},
+	{"auth", " url address copyheaders ", ROUTE "forward_auth", "\"auth\" is for passwords"},
+	{"match", " useragent referer headers ", ROUTE "match.header", NULL},
+	{"redirect", " to url location target ", ROUTE "redirect", NULL},
+	{"respond", " contenttype ", ROUTE "respond.type", NULL},
 	{"auth", " file htpasswd usersfile ", ROUTE "auth.users", NULL},
 	{"headers", " request requestheaders customrequestheaders up ", ROUTE "headers.request_set",
 		NULL},
@@ -104,7 +116,8 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 	{NULL, " listen ", "listeners.bind", NULL},
 	{NULL, " http3 ", "listeners.quic", NULL},
 	{NULL, " setrealipfrom trustedips realip ", "listeners.trusted_proxies", NULL},
-	{NULL, " clientauth sslclientcertificate mtls ", "listeners.tls.client_ca", NULL},
+	{NULL, " sslclientcertificate mtls ", "listeners.tls.client_ca", NULL},
+	{NULL, " realipheader clientipheader clientipheaders ", "listeners.client_address", NULL},
 	{NULL, " sslprotocols ", "listeners.tls.min_version", NULL},
 	{NULL, " ssl certificate cert crt certfile sslcertificate ", CERTIFICATES, NULL},
 	{NULL, " middlewares ", ROUTE "middleware", NULL},
@@ -135,11 +148,13 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 	{0},
 };
 
-static const char *scope_of(const struct keydoc *group)
+static bool is_in_scope(const struct keydoc *group, const char *scope)
 {
 	const char *name = group ? keydoc_name(group) : "";
 
-	return text_eq(name, "sites") || text_eq(name, "paths") ? "routes" : name;
+	if (!scope || text_eq(scope, name) || (group && text_eq(scope, group->path)))
+		return true;
+	return text_eq(scope, "routes") && (text_eq(name, "sites") || text_eq(name, "paths"));
 }
 
 const struct keydoc_synonym *keydoc_next_synonym(
@@ -154,8 +169,7 @@ const struct keydoc_synonym *keydoc_next_synonym(
 	word[n] = ' ';
 	for (const struct keydoc_synonym *row = after ? after + 1 : keydoc_synonyms;
 		n > 1 && row->names; row++)
-		if ((!row->scope || text_eq(row->scope, scope_of(group))) &&
-			strstr(row->names, word))
+		if (is_in_scope(group, row->scope) && strstr(row->names, word))
 			return row;
 	return NULL;
 }

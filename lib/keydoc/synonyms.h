@@ -5,8 +5,8 @@
 #include "keydoc/keydoc.h"
 
 struct keydoc_synonym {
-	/* Where the row applies: the name of a group, "" for the top level, or NULL for everywhere.
-	 * "routes" includes sites and their paths. */
+	/* Where the row applies: the name or the path of a group, "" for the top level, or NULL for
+	 * everywhere. "routes" includes sites and their paths. */
 	const char *scope;
 	const char *names; /* in lower case, without '-' and '_', each between spaces */
 	const char *path;  /* of the key to use instead; NULL if there is none */

@@ -343,6 +343,7 @@ static void advise_backend(struct config_reader *r, const config_setting_t *s,
 static void advise_middleware(struct config_reader *r, const config_setting_t *s)
 {
 	advise_headers(r, s);
+	advise_placeholders(r, s);
 	advise_access_lists(r, s);
 }
 

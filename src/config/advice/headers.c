@@ -1,4 +1,6 @@
 /* Warns about placeholders in a header that would be sent as they are. */
+#include "config-build.h"
+
 #include "config/advice/parts.h"
 
 #include "base/redact.h"
@@ -8,6 +10,7 @@
 #include "config/reader/tree.h"
 #include "http/field.h"
 
+#include <string.h>
 #include <strings.h>
 
 /* One entry of request_set or response_set. */
@@ -17,9 +20,14 @@ struct entry {
 	bool is_template, is_secret;
 };
 
-static bool is_set_by_default(const struct entry *e)
+static bool is_set_by_default(const struct config *c, const struct entry *e)
 {
-	switch (http_field_id(span_str(e->name))) {
+	enum http_field_id id = http_field_id(span_str(e->name));
+
+	for (size_t i = 0; i < c->n_listeners; i++)
+		if (c->listeners[i].omitted_headers & 1u << id)
+			return false;
+	switch (id) {
 	case HTTP_FORWARDED:
 	case HTTP_X_FORWARDED_FOR:
 	case HTTP_X_FORWARDED_HOST:
@@ -66,6 +74,17 @@ static bool may_be_literal(
 	return !t->example.ours && (e->is_secret || (is_secret && is_secret[at]));
 }
 
+static bool is_of_client_certificate(struct span placeholder)
+{
+	static const char *const parts[] = {
+		"ssl_client_", "tls.client.", "tls_client_", "ssl_c_", NULL};
+
+	for (const char *const *part = parts; *part; part++)
+		if (memmem(placeholder.p, placeholder.n, *part, strlen(*part)))
+			return true;
+	return false;
+}
+
 static void warn_entry(struct config_reader *r, const struct entry *e)
 {
 	struct translation t = placeholders_translate(
@@ -74,12 +93,17 @@ static void warn_entry(struct config_reader *r, const struct entry *e)
 
 	if (t.example.text.n == 0 || may_be_literal(r, e, &t) || config_variable_in(r, e->text))
 		return;
-	if (is_set_by_default(e))
+	if (is_set_by_default(r->config, e))
 		advice = arena_printf(r->scratch,
 			"remove this entry, because aegislb sets %s by default%s%s", e->name,
 			t.template ? ", or " : "", t.template ? correction(r, e, &t) : "");
 	else if (t.template)
 		advice = correction(r, e, &t);
+	else if (is_of_client_certificate(t.example.text))
+		advice = "remove this entry; the subject of a verified client certificate is sent "
+			 "in the "
+			 "header that tls.client_header names, X-Forwarded-Client-Subject by "
+			 "default";
 	else
 		advice =
 			"aegislb has no such variable, so remove this entry or write a fixed value";

@@ -8,6 +8,9 @@
 /* Warns about placeholders in the `headers` of a route, a listener or a named middleware. */
 void advise_headers(struct config_reader *r, const config_setting_t *s);
 
+/* Warns about placeholders in the fixed paths of `redirect` and `rewrite`, in the same places. */
+void advise_placeholders(struct config_reader *r, const config_setting_t *s);
+
 /* Warns if `deny` of a route, a listener or a named middleware defeats its `allow`. */
 void advise_access_lists(struct config_reader *r, const config_setting_t *s);
 

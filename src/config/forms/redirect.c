@@ -81,6 +81,13 @@ void config_expand_redirect(struct config_reader *r, config_setting_t *s)
 
 /* --- errors --- */
 
+/* Reports as config_error_why() does, for a text that has its own line to copy. */
+static void refuse(
+	struct config_reader *r, const config_setting_t *s, const char *why, const char *line)
+{
+	config_error(r, s, "found %s: %s; expected %s", config_found(r, s), why, line);
+}
+
 /* Returns `url` if it is a valid target that a message may show, and else an example. */
 static const char *shown(struct config_reader *r, const config_setting_t *s, const char *url)
 {
@@ -125,7 +132,7 @@ static void refuse_placeholder(struct config_reader *r, const config_setting_t *
 	else
 		line = arena_printf(a, BY_REGEX, "^https?://[^/]+(.*)",
 			arena_printf(a, "%s$1", shown(r, s, fixed)));
-	config_error_why(r, s, why, line);
+	refuse(r, s, why, line);
 }
 
 static void refuse_query(struct config_reader *r, const config_setting_t *s, const char *url)
@@ -137,7 +144,7 @@ static void refuse_query(struct config_reader *r, const config_setting_t *s, con
 
 	if (!config_variable_in(r, s) && placeholders_can_show(url))
 		ending = url + n;
-	config_error_why(r, s, "redirect cannot set a query or a fragment",
+	refuse(r, s, "redirect cannot set a query or a fragment",
 		arena_printf(a,
 			"redirect = \"%s\"; which keeps the request's query, or else " BY_REGEX,
 			base, "^.+", arena_printf(a, "%s%s", base, ending)));
@@ -161,9 +168,9 @@ void config_refuse_redirect_url(struct config_reader *r, const config_setting_t 
 		config_error_why(
 			r, s, "spaces and special characters must be encoded as %XX", URL_EXPECTED);
 	else if (scheme && strlen(url) <= strlen(scheme) + strlen("://"))
-		config_error_why(r, s, "it has no host", arena_printf(a, SCHEME_ONLY, scheme));
+		refuse(r, s, "it has no host", arena_printf(a, SCHEME_ONLY, scheme));
 	else if (parse_target(a, completed, &t) && strchr(t.host, '.'))
-		config_error_why(r, s, "it has no scheme",
+		refuse(r, s, "it has no scheme",
 			arena_printf(a, "redirect = \"%s\";", shown(r, s, completed)));
 	else
 		config_error_found(r, s, URL_EXPECTED);

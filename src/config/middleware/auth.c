@@ -110,7 +110,9 @@ static const struct config_key auth_keys[] = {
 	{.name = "users", .type = CONFIG_OWN, .read = config_read_auth_users},
 	{.name = "entries", .type = CONFIG_OWN, .read = read_entries},
 	CONFIG_KEY_OWN("user_header", config_auth, user_header, config_read_editable_header),
-	CONFIG_KEY("forward", CONFIG_FLAG, config_auth, forward),
+	CONFIG_KEY("forward", CONFIG_FLAG, config_auth, forward,
+		.expected = "true or false, for passing the password on; a login service belongs "
+			    "in \"forward_auth\" instead of \"auth\""),
 	{0},
 };
 

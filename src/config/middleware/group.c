@@ -3,6 +3,8 @@
 #include "base/bug.h"
 #include "base/nearest.h"
 #include "config/middleware/internal.h"
+#include "config/reader/placement.h"
+#include "config/reader/tree.h"
 #include "config/users.h"
 #include "keydoc/keydoc.h"
 
@@ -163,6 +165,14 @@ void *config_middleware_add_settings(
 	return own->bytes;
 }
 
+/* Tests for nginx's `deny all` on a route that has no `allow`, which would make it unnecessary. */
+static bool denies_everyone(struct config_reader *r, const config_setting_t *s)
+{
+	return text_eq(config_setting_name(s), "deny") &&
+	       !config_member(config_setting_parent(s), "allow") &&
+	       (config_boolean(s) > 0 || text_eq(tree_first(r, s), "all"));
+}
+
 /* Reads one key into the group that *to points to, and creates the group if necessary. */
 static void read_key(struct config_reader *r, const config_setting_t *s, void *to)
 {
@@ -172,6 +182,10 @@ static void read_key(struct config_reader *r, const config_setting_t *s, void *t
 	if (!m)
 		m = config_middleware_new(r);
 	*(const struct config_middleware **)to = m;
+	if (denies_everyone(r, s))
+		return config_error_needs(r, CONFIG_ERROR, s, "listeners.routes.respond.status",
+			"takes networks; to refuse everyone, replace it and any servers with a "
+			"fixed response");
 	if (strcmp(config_setting_name(s), "middleware") == 0)
 		read_uses(r, s, m);
 	for (size_t i = 0; i < config_n_types; i++) {

@@ -107,6 +107,13 @@ static struct config_placement place_elsewhere(struct config_reader *r, const co
 	if (is_key(owner, "backends"))
 		return is_on_listener ? place_beside_servers(r, config_setting_parent(s), line)
 				      : (struct config_placement){" in a backend", line};
+	if (!is_key(owner, "listeners") && key->is_for_streams && !is_on_listener)
+		return (struct config_placement){
+			" on a route of a passthrough listener, at the top level",
+			arena_printf(r->scratch,
+				"listeners = ( { bind = [\"*:443\"]; routes = ( { %s servers = "
+				"[\"192.0.2.11:443\"]; } ); } );",
+				line)};
 	if (!is_key(owner, "listeners"))
 		return (struct config_placement){" on a route of a listener", line};
 	if (key->is_for_streams)

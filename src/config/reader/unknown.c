@@ -4,7 +4,10 @@
  *   2. Another proxy has this name for one of our keys.
  *   3. A key of this group differs by one letter.
  *   4. Another group has this key.
- *   5. A key of this group is similar, or none is. */
+ *   5. The name joins a group and its key, as "health_path" does.
+ *   6. A key of this group is similar, or none is. */
+#include "config-build.h"
+
 #include "config/reader/unknown.h"
 
 #include "base/nearest.h"
@@ -17,7 +20,6 @@
 enum {
 	NAMES_MAX = 128,
 	LISTED_MAX = 24, /* a message lists all keys of a group that has at most this many */
-	NEAREST_SHOWN = 3,
 };
 
 struct names {
@@ -239,6 +241,22 @@ static bool explain_misplaced(const struct unknown *u)
 	return true;
 }
 
+static bool explain_joined(const struct unknown *u)
+{
+	for (const char *p = u->name; (p = strchr(p, '_')) != NULL; p++) {
+		const struct keydoc *group = keydoc_child(u->group,
+			arena_printf(u->reader->scratch, "%.*s", (int)(p - u->name), u->name));
+		const struct keydoc *key =
+			group && !keydoc_is_owner(group) ? keydoc_child(group, p + 1) : NULL;
+
+		if (key) {
+			report_placed(u, config_way_to(&u->path, key), NULL);
+			return true;
+		}
+	}
+	return false;
+}
+
 /* --- similar names --- */
 
 static bool explain_typo(const struct unknown *u, unsigned distance_max)
@@ -260,54 +278,39 @@ static bool explain_typo(const struct unknown *u, unsigned distance_max)
 	return true;
 }
 
-/* A name that contains the other, such as "health" in "health_url", is the nearest. */
-static unsigned distance_to(const char *typed, const char *name)
+/* Tests whether a key has a word of the typed name, as "timeouts" has of "upload_timeout". */
+static bool shares_word(const char *typed, const char *name)
 {
-	enum { PART_MIN = 4 };
-	struct nearest near = {.word = typed, .distance = UINT_MAX};
+	enum { WORD_MIN = 4 };
 
-	if ((strlen(name) >= PART_MIN && strstr(typed, name)) ||
-		(strlen(typed) >= PART_MIN && strstr(name, typed)))
-		return 0;
-	nearest_try(&near, name);
-	return near.distance;
-}
+	for (const char *word = typed; *word; word += *word != '\0') {
+		size_t n = strcspn(word, "_-");
 
-static struct names nearest_names(const struct unknown *u)
-{
-	struct names found = {.n = 0};
-	unsigned distances[NAMES_MAX];
-
-	for (size_t i = 0; i < u->known.n; i++)
-		distances[i] = distance_to(u->name, u->known.all[i]);
-	while (found.n < NEAREST_SHOWN) {
-		size_t best = 0;
-
-		for (size_t i = 1; i < u->known.n; i++)
-			best = distances[i] < distances[best] ? i : best;
-		if (u->known.n == 0 || distances[best] == UINT_MAX)
-			break;
-		found.all[found.n++] = u->known.all[best];
-		distances[best] = UINT_MAX;
+		if (n >= WORD_MIN && memmem(name, strlen(name), word, n))
+			return true;
+		word += n;
 	}
-	return found;
+	return strlen(name) >= WORD_MIN && strstr(typed, name);
 }
 
 static void list_keys(const struct unknown *u)
 {
 	struct config_reader *r = u->reader;
 	const char *help = help_command(r, &u->path);
+	struct names nearest = {.n = 0};
 	const struct keydoc *key;
-	struct names nearest;
 
 	if (u->known.n <= LISTED_MAX)
 		return report(u, (u->group ? u->group : keydoc_find("sites"))->example,
 			arena_printf(r->scratch, "expected one of %s", join(r, &u->known)));
-	nearest = nearest_names(u);
+	for (size_t i = 0; i < u->known.n; i++)
+		if (shares_word(u->name, u->known.all[i]))
+			add_name(&nearest, u->known.all[i]);
 	if (nearest.n == 0)
-		return report(u, NULL, arena_printf(r->scratch, "%s lists the keys", help));
-	key = distance_to(u->name, nearest.all[0]) == 0 ? keydoc_child(u->group, nearest.all[0])
-							: NULL;
+		return report(u, NULL,
+			arena_printf(r->scratch,
+				"no key is similar; %s lists all keys with examples", help));
+	key = nearest.n == 1 ? keydoc_child(u->group, nearest.all[0]) : NULL;
 	report(u, key ? key->example : NULL,
 		arena_printf(r->scratch, "the nearest %s %s; %s lists all keys",
 			nearest.n > 1 ? "keys are" : "key is", join(r, &nearest), help));
@@ -325,7 +328,7 @@ void config_refuse_unknown(
 	u.group = config_key_above(&u.path, 0);
 	u.known = names_of(u.group, keys);
 	if (!explain_own(&u) && !explain_synonym(&u) && !explain_typo(&u, 1) &&
-		!explain_misplaced(&u) && !explain_typo(&u, UINT_MAX))
+		!explain_misplaced(&u) && !explain_joined(&u) && !explain_typo(&u, UINT_MAX))
 		list_keys(&u);
 }
 

@@ -4,6 +4,7 @@
 #include "config/reader/tree.h"
 #include "config/schema/backend.h"
 #include "config/schema/listener.h"
+#include "keydoc/keydoc.h"
 
 #include <string.h>
 
@@ -100,6 +101,24 @@ static bool is_off(const config_setting_t *s)
 			    (config_setting_is_aggregate(s) && config_setting_length(s) == 0));
 }
 
+static void refuse_without_path(struct config_reader *r, const config_setting_t *entry)
+{
+	const struct keydoc *match = keydoc_find("listeners.routes.match");
+	char example[KEYDOC_EXAMPLE_SIZE];
+	const config_setting_t *s;
+
+	for (unsigned i = 0; (s = config_setting_get_elem(entry, i)) != NULL; i++) {
+		const struct keydoc *key = keydoc_child(match, config_setting_name(s));
+
+		if (key && !text_eq(keydoc_name(key), "host"))
+			return config_error_as(r, CONFIG_UNKNOWN_KEY, s,
+				keydoc_example(key, match, example),
+				"unknown key; it belongs in \"match\"");
+	}
+	config_error_as(
+		r, CONFIG_ERROR, entry, config_example(r, entry, "path"), "needs path or match");
+}
+
 static bool check_entry(
 	struct config_reader *r, const config_setting_t *entry, const config_setting_t *site)
 {
@@ -110,8 +129,7 @@ static bool check_entry(
 	if (!config_setting_is_group(entry))
 		config_error_found(r, entry, "a group");
 	else if (!has_any(entry, path_keys) && !config_member(entry, "match"))
-		config_error_as(r, CONFIG_ERROR, entry, config_example(r, entry, "path"),
-			"needs path or match");
+		refuse_without_path(r, entry);
 	else if (text_eq(tree_first(r, path), of_site[0] ? of_site : "/") &&
 		 !config_member(entry, "match") && !config_member(entry, "exact"))
 		config_error(r, path,

@@ -164,6 +164,28 @@ def test_a_path_may_be_closed_to_everyone(tmp_path):
     assert "conf:" not in warnings(tmp_path, routes)
 
 
+@pytest.mark.parametrize("keys, advice", [
+    ('redirect = { path = "/posts/$1"; };', "$1 is used literally; to keep a part of the URL, replace redirect with"),
+    ('redirect = { host = "b.test"; path = "/new$request_uri"; };', "$request_uri is used literally"),
+    ('backend = "app"; rewrite = { path = "/index.php/$1"; };', 'Example: regex = "^/old/(.*)"; replacement'),
+    ('redirect = { path = "/price/%241"; };', None),
+    ('backend = "app"; rewrite = { path = "/odata/$metadata"; };', None),
+])
+def test_placeholder_in_a_fixed_path(tmp_path, keys, advice):
+    text = warnings(tmp_path, [f'{{ path = "/blog"; {keys} }}', ROOT])
+    assert advice in text if advice else "conf:" not in text, text
+
+
+@pytest.mark.parametrize("listener, value, advice", [
+    ("", "$remote_addr", "remove this entry, because"),
+    ('forwarded_headers = ["X-Forwarded-For"];', "$remote_addr", "is sent literally; write request_set"),
+    ('forwarded_headers = ["X-Forwarded-For"];', "$ssl_client_s_dn", "X-Forwarded-Client-Subject"),
+])
+def test_advice_about_a_header_knows_what_is_sent_anyway(tmp_path, listener, value, advice):
+    route = f'{{ backend = "app"; headers = {{ request_set = {{ X-Real-IP = "{value}"; }}; }}; }}'
+    assert advice in warnings(tmp_path, [route], listener=listener)
+
+
 SLASH = '{ host = "a.test"; path = "/app"; redirect = "/app/"; }'
 EXACT = 'path = "/app"; exact = true;'
 

@@ -81,7 +81,7 @@ def test_the_names_of_other_proxies_lead_to_a_file_that_loads(check, place, scop
 
 
 def test_a_key_of_a_listener_leads_from_a_site_to_the_listener(check):
-    for key in ("trusted_proxies", "client_address", "accept_proxy", "bind", "max_head", "min_version", "client_ca"):
+    for key in ("trusted_proxies", "client_address", "accept_proxy", "bind", "max_head", "min_version", "ciphers"):
         for place in ("site", "top"):
             [error] = check(file(**{place: f"{key} = 1;"}))
             assert 'Example: listeners = ( { name = "https"; ' in error and f" {key} = " in error
@@ -115,7 +115,12 @@ def test_each_key_of_a_site_shows_its_example_there(check):
     ('helth = {};', 'did you mean "health"? `aegisctl help sites` lists all keys. Example: health = {'),
     ('tls_certificates_folder = "/x";', "the nearest key is certificates; "),
     ('stiky = true;', 'did you mean "sticky"?'),
-    ('restart = "60s";', "the nearest keys are restart_wait, "),
+    ('restart = "60s";', "the nearest key is restart_wait; "),
+    ("tls_verify = false;", 'use "tls.verify". Example: tls = { verify = false; };'),
+    ('health_fall = 2;', 'use "health.fall"'),
+    ('upload_timeout = "1h";', "the nearest key is timeouts; "),
+    ('tls = { client_ca = "/etc/ca.pem"; };', 'tls = { client_hosts = ( { host = '),
+    ("deny = true;", "Example: respond = { status = 403; };"),
     ('origins = ["*"];', 'it belongs in "cors"'),
     ('weight = 2;', 'it belongs in "servers"'),
     ('access_log = "/var/log/a.log";', 'use "log.access" at the top level'),
@@ -159,8 +164,18 @@ def test_a_tcp_listener_on_the_port_of_the_sites_needs_another(check):
 
 def test_a_name_like_no_key_leads_to_the_help(check):
     [error] = check(file("frobnicate = 1;"))
-    assert re.fullmatch(r"sites\[0\].frobnicate: unknown key; the nearest keys are .*; "
-                        "`aegisctl help sites` lists all keys", error)
+    assert error.endswith("unknown key; no key is similar; `aegisctl help sites` lists all keys with examples")
+
+
+def test_a_condition_on_an_entry_of_paths_belongs_in_match(check):
+    [error] = check(file('paths = ( { path_regex = "[.]php$"; } );'))
+    assert check(file(f'paths = ( {{ {error.partition(" Example: ")[2]} }} );')) == []
+
+
+def test_passthrough_on_a_site_leads_to_a_listener(check):
+    [error] = check(file("passthrough = true;"))
+    [error] = check(follow(error, "site"))
+    assert "to put the sites behind this listener" in error
 
 
 def test_a_second_listener_on_the_port_of_the_sites(check):

@@ -249,7 +249,7 @@ def test_explain_lists_middleware_in_order(site):
     ('cors = { origins = "https://a.example/app"; }', "without a path"),
     ('cors = { origins = "*"; credentials = true; }', "browsers refuse"),
     ('forward_auth = "http://a"', "a group"),
-    ('forward_auth = { url = "ftp://a"; }', "a URL such as"),
+    ('forward_auth = { url = "ftp://a"; }', "expected a URL"),
     ('forward_auth = { url = "https://a"; tls = false; }', "contradicts"),
     ('forward_auth = { url = "http://a"; copy_headers = "Content-Length"; }', "manages this header"),
     ('forward_auth = { url = "http://a"; copy_headers = "Remote-*"; }', "wildcards"),

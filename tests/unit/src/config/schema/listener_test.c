@@ -135,8 +135,8 @@ Test(config_listener, unknown_mode_accepts_the_keys_of_all_modes)
 	const char *expected =
 		"t.conf:1: listeners[0].mode: found \"https\"; expected \"passthrough\", \"http\" "
 		"or \"tcp\"; did you mean \"http\"?\n"
-		"t.conf:2: listeners[0].colour: unknown key; the nearest keys are allow, routes, "
-		"mirror; `aegisctl help listeners` lists all keys";
+		"t.conf:2: listeners[0].colour: unknown key; no key is similar; `aegisctl help "
+		"listeners` lists all keys with examples";
 
 	case_listener_errors("mode = \"https\"; tls = { }; rate_limit = { requests = 1; };\n"
 			     "routes = ( { host = [\"a\"]; redirect = { }; } ); colour = 1;",

@@ -223,7 +223,7 @@ static int reload(const char *socket)
 				(int)n, line);
 			line += n + (line[n] != '\0');
 		}
-		unapplied_warn(socket, text);
+		unapplied_warn(socket);
 	}
 	free(text);
 	return result;

@@ -92,24 +92,22 @@ static char *tell(const char *socket, const char *word)
 }
 
 /* The result concerns files that only root may read, so the daemon gets it only for a listed signer. */
-static void check_files(const struct session *s, const struct revision *r,
-	const struct revision_content *c, const char *reply)
+static void check_files(
+	const struct session *s, const struct revision *r, const struct revision_content *c)
 {
 	char path[SOURCES_PATH_SIZE], hex[2 * SOURCES_PATH_SIZE] = "none";
 
 	if (sources_find_changed(r, c, path)) {
-		if (!strstr(reply, SOURCES_CHANGED_TEXT)) {
-			fputs("warning: ", stderr);
-			session_print(span_str(path), true);
-			fputs(" " SOURCES_CHANGED_TEXT "\n", stderr);
-		}
+		fputs("warning: ", stderr);
+		session_print(span_str(path), true);
+		fputs(" " SOURCES_CHANGED_TEXT "\n", stderr);
 		sodium_bin2hex(hex, sizeof(hex), (const uint8_t *)path, strlen(path));
 	}
 	if (trust_lists(&s->trust, &r->signer))
 		free(tell(s->socket, hex));
 }
 
-void unapplied_warn(const char *socket, const char *reply)
+void unapplied_warn(const char *socket)
 {
 	char *name = tell(socket, "");
 	struct revision_content content;
@@ -119,7 +117,7 @@ void unapplied_warn(const char *socket, const char *reply)
 	if (name && sodium_init() >= 0 && session_open_quietly(socket, name, &s))
 		r = session_fetch(&s, "");
 	if (r && session_trusts(&s, r) && !revision_open(r, s.keys, s.n_keys, &content)) {
-		check_files(&s, r, &content, reply);
+		check_files(&s, r, &content);
 		revision_content_release(&content);
 	}
 	sodium_memzero(&s, sizeof(s));

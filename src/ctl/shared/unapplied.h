@@ -11,8 +11,7 @@
 struct revision_content unapplied_record(struct arena *a, const struct revision_content *draft,
 	const struct revision *active, const struct revision_content *active_content);
 
-/* Warns of a changed file after a reload, and has the daemon list it. Prints nothing else, not even errors.
- * `reply` is the daemon's reply to the reload, which already has the warning if the daemon can see the file. */
-void unapplied_warn(const char *socket, const char *reply);
+/* Warns of a changed file after a reload, and has the daemon list it. Prints nothing else, not even errors. */
+void unapplied_warn(const char *socket);
 
 #endif

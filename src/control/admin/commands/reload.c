@@ -5,6 +5,7 @@
 #include "control/core/store/store.h"
 #include "control/lifecycle/reload.h"
 #include "control/lifecycle/state/state.h"
+#include "revision/sources.h"
 #include "wording/replies.h"
 
 #include <stdlib.h>
@@ -45,6 +46,8 @@ static void on_warnings(void *arg, char *const *warnings, size_t n_warnings)
 	if (!can_warn(s))
 		return;
 	for (size_t i = 0; i < n_warnings && i < WARNINGS_MAX; i++) {
+		if (text_ends(warnings[i], SOURCES_CHANGED_TEXT))
+			continue; /* aegisctl compares those files itself, and prints this warning */
 		begin_line(s);
 		textbuf_fmt(&s->lines, REPLY_WARNING "%s", warnings[i]);
 	}

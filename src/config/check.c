@@ -340,6 +340,16 @@ static void check_servers(
 	}
 }
 
+/* A container's labels can route to a backend of the file, so with discovery this is no lasting problem. */
+static void warn_of_file_routes(
+	struct config_reader *r, const config_setting_t *s, const char *text)
+{
+	if (r->config->discovery.socket)
+		config_warning_unlisted(r, s, "%s", text);
+	else
+		config_warning(r, s, "%s", text);
+}
+
 static void warn_unused(
 	struct config_reader *r, const config_setting_t *backends, struct config_use *const *uses)
 {
@@ -359,7 +369,7 @@ static void warn_unused(
 	config_middleware_mark_backends(c, monitored);
 	for (size_t i = 0; i < c->n_backends; i++)
 		if (!uses[i] && !monitored[i])
-			config_warning(
+			warn_of_file_routes(
 				r, element(backends, i, "name"), "no route uses this backend");
 }
 
@@ -386,7 +396,7 @@ static void warn_restart_wait(struct config_reader *r, const config_setting_t *k
 	const struct config_backend *b, const struct config_use *uses)
 {
 	if (!uses)
-		config_warning(r, key,
+		warn_of_file_routes(r, key,
 			"has no effect, because no route sends requests to this backend; "
 			"subrequests do not wait");
 	else if (!has_http_use(uses))

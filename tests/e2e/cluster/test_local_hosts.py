@@ -11,7 +11,8 @@ from harness.labs.discovery_lab import HASH, router
 from harness.labs.forward_lab import A, B, C, CLIENT, PORTS, forward_labs, route, routes
 from harness.peers.docker_mock import Docker
 
-ENVIRONMENT = {"running_as_root", "descriptors_low", "memory_lock_limit", "cluster", "certificate"}
+ENVIRONMENT = {"running_as_root", "descriptors_low", "memory_lock_limit", "cluster", "certificate",
+               "config_warning"}  # the lab defines backends that a test may not use
 FRONT = """, {{ name = "web.sni"; bind = "*:443"; default_backend = "inner"; {keys}
                 routes = ( {{ sni = {names}; backend = "nodes"; {lists} }} ); }}"""
 BACKENDS = """, { name = "nodes"; members = "web"; proxy_protocol = "v2"; },

@@ -14,7 +14,8 @@ from harness.labs import dashboard_lab, h3_lab
 from harness.labs.forward_lab import A, B, C, CHECKED, Reply, applications, forward_labs, route, routes
 from harness.peers.docker_mock import Docker, container
 
-ENVIRONMENT = {"running_as_root", "descriptors_low", "memory_lock_limit", "cluster", "certificate"}
+ENVIRONMENT = {"running_as_root", "descriptors_low", "memory_lock_limit", "cluster", "certificate",
+               "config_warning"}  # the lab defines backends that a test may not use
 PAGE = 'error_pages = ( { statuses = [503]; body = "away"; } );'
 
 

@@ -29,7 +29,7 @@ from harness.shared_lab import PASSWORD
 FRIEND, GUEST, STRANGER, PROXY = range(20, 24)
 ATTEMPTS, PATIENCE = 60, 40 * SLOW  # a difference must outlast both; the differing probes share the attempts
 # Values that differ between two fresh starts: random identifiers, signed cookies and times.
-NOISE = re.compile(r"(lb[12]=)[\w.-]+|(x-request-id:|retry-after:|-reset:|date:).*")
+NOISE = re.compile(r"(lb[12]=|aegislb-\w+=)[\w.-]+|(x-request-id:|retry-after:|-reset:|date:).*")
 
 
 def login(user):
@@ -115,7 +115,8 @@ class Visitor:
             outcome = "refused" if isinstance(error, ConnectionRefusedError) else "closed"
             return outcome, [outcome]
         lines = [f"{name}: {value}" for name, value in headers]
-        self.cookie = next((line[12:].split(";")[0] for line in lines if line.startswith("set-cookie: lb")), None)
+        self.cookie = next((line[12:].split(";")[0] for line in lines if re.match("set-cookie: (aegis)?lb", line)),
+                           None)
         server = dict(headers).get("x-server")
         lines = [line for line in lines if not line.startswith(("x-server", "x-seen", "content-length"))]
         lines += [f"server got {part}" for part in dict(headers).get("x-seen", "").split('", "')]

@@ -102,8 +102,9 @@ bool keydoc_is_in(const struct keydoc *group, const struct keydoc *key)
 
 bool keydoc_is_owner(const struct keydoc *group)
 {
-	return group && has_word(" sites listeners " ROUTES " " ROUTES ".paths backends middleware ",
-				group->path);
+	return group &&
+	       has_word(" sites listeners " ROUTES " " ROUTES ".paths backends middleware ",
+		       group->path);
 }
 
 const struct keydoc *keydoc_outermost(const struct keydoc *key)

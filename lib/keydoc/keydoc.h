@@ -10,7 +10,7 @@
 #include <stddef.h>
 
 struct keydoc {
-	const char *path;		   /* "backends.health.interval" */
+	const char *path;		  /* "backends.health.interval" */
 	const char *type, *default_value; /* Markdown */
 	const char *example; /* one or more settings, as they are written in the key's group */
 	const char *also_in; /* paths of further groups that take the key, each between spaces */

@@ -20,7 +20,7 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 	{"routes", " hosts hostname domain domains servername rule acl ", ROUTE "host", NULL},
 	{"routes", " name ", NULL, "remove it, because a site or route is named after its host"},
 	{"routes",
-		" proxypass reverseproxy proxy upstream upstreams server target targets to url "
+		" proxypass reverseproxy proxy upstream upstreams target targets to url "
 		"address backends service loadbalancer grpcpass ",
 		ROUTE "servers", NULL},
 	{"routes", " port ", ROUTE "servers",
@@ -45,6 +45,7 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 	{"routes", " minversion ", "listeners.tls.min_version", NULL},
 	{"routes", " alpn ", "listeners.tls.alpn", NULL},
 	{"routes", " maintenance ", NULL, "remove it, and run `aegisctl maint HOST` instead"},
+	{"routes", " certificates ", CERTIFICATES, NULL},
 	{"routes", " certificate key " CERTIFICATE_NAMES, CERTIFICATES ".key", NULL},
 	{"routes", " ssl https forcehttps forcessl sslredirect redirecthttps httpsredirect ", NULL,
 		"remove it, because a site has HTTPS and a redirect to it, unless its host starts "
@@ -59,7 +60,7 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 	/* Other groups */
 	{"", " frontend frontends entrypoints listen ", "listeners", NULL},
 	{"", " upstream upstreams services ", "backends", NULL},
-	{"", " site server routers hosts domains http vhosts ", "sites", NULL},
+	{"", " server routers hosts domains http vhosts ", "sites", NULL},
 	{"", " tls ", "listeners.tls.min_version",
 		"certificate files go in a site's \"certificates\""},
 	{"", " docker providers ", "discovery.docker", NULL},
@@ -72,6 +73,7 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 	{"servers", " url host ip port ", "backends.servers.address", NULL},
 	{"servers", " maxconn maxconns ", "backends.servers.max_connections", NULL},
 	{"servers", " tls ssl ", "backends.tls", NULL},
+	{"backends.tls", " certificates ", CERTIFICATES, NULL},
 	{"backends.tls", CLIENT_CA_NAMES, CLIENT_HOSTS, NULL},
 	{"tls", " certificate key " CERTIFICATE_NAMES, CERTIFICATES ".key", NULL},
 	{"tls", " cert crt certfile ", "backends.tls.certificate", NULL},

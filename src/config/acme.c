@@ -353,7 +353,8 @@ void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 		} else if (!c->acme.directory) {
 			config_error_as(r, CONFIG_UNDEFINED, listener_key(&p),
 				keydoc_find("acme")->example,
-				"needs the top-level group \"acme\" to get certificates (without a public name, acme = { directory = \"internal\"; };)");
+				"needs the top-level group \"acme\" to get certificates (without a "
+				"public name, acme = { directory = \"internal\"; };)");
 		} else {
 			first = first ? first : listener_key(&p);
 			has_own |= has_own_certificates(p.listener->tls);

@@ -168,9 +168,8 @@ void help_list(bool all)
 		}
 	}
 	puts("\n`aegisctl help` lists all commands; `aegisctl help COMMAND` gives an example.\n"
-	     "`aegisctl help KEY` explains a configuration key, such as sites, and `aegisctl help\n"
-	     "KIND` a problem or a cause of failure; `help keys`, `problems` and `causes` list "
-	     "them.\n"
+	     "`aegisctl help WORD` also explains a configuration key such as sites, a problem\n"
+	     "or a cause of failure. `help keys`, `help problems` and `help causes` list them.\n"
 	     "--json prints the result of any command that only reads as JSON.\n"
 	     "SOCKET defaults to $AEGISLB_SOCKET, then to the socket of a daemon that you\n"
 	     "started without root, then to /run/aegislb/aegislb.sock.\n"

@@ -11,9 +11,6 @@
 
 #define URL_EXPECTED "a URL such as \"https://example.org\", or a path such as \"/new\""
 #define SCHEME_ONLY "redirect = { scheme = \"%s\"; };"
-/* redirect_regex is no action, so its route needs one for the requests that it leaves alone. */
-#define BY_REGEX                                                                                   \
-	"redirect_regex = { regex = \"%s\"; replacement = \"%s\"; }; respond = { status = 404; };"
 
 /* The parts that the text lacks are NULL. */
 struct target {
@@ -99,6 +96,17 @@ static const char *shown(struct config_reader *r, const config_setting_t *s, con
 		       : "https://example.org";
 }
 
+/* redirect_regex is no action, so its route needs one for the requests that it leaves alone. An entry of
+ * `paths` has its site's. */
+static const char *by_regex(struct config_reader *r, const config_setting_t *s, const char *regex,
+	const char *replacement)
+{
+	return arena_printf(r->scratch,
+		"redirect_regex = { regex = \"%s\"; replacement = \"%s\"; status = 301; };%s",
+		regex, replacement,
+		config_site_of(config_setting_parent(s)) ? "" : " respond = { status = 404; };");
+}
+
 static bool is_whole_path(const char *template)
 {
 	return text_eq(template, "{uri}") || text_eq(template, "{path}") ||
@@ -124,14 +132,14 @@ static void refuse_placeholder(struct config_reader *r, const config_setting_t *
 		is_whole_path(strchr(rest, '}') + 1))
 		line = arena_printf(a, SCHEME_ONLY " which keeps the host, path and query", scheme);
 	else if (!parse_target(a, fixed, &t) || !is_whole_path(rest))
-		line = arena_printf(a, "a regular expression such as " BY_REGEX,
-			"^https?://[^/]+/old/(.*)", "https://example.org/new/$1");
+		line = arena_printf(a, "a regular expression such as %s",
+			by_regex(r, s, "^https?://[^/]+/old/(.*)", "https://example.org/new/$1"));
 	else if (!t.path)
 		line = arena_printf(
 			a, "redirect = \"%s\"; which keeps the path and query", shown(r, s, fixed));
 	else
-		line = arena_printf(a, BY_REGEX, "^https?://[^/]+(.*)",
-			arena_printf(a, "%s$1", shown(r, s, fixed)));
+		line = by_regex(
+			r, s, "^https?://[^/]+(.*)", arena_printf(a, "%s$1", shown(r, s, fixed)));
 	refuse(r, s, why, line);
 }
 
@@ -145,9 +153,8 @@ static void refuse_query(struct config_reader *r, const config_setting_t *s, con
 	if (!config_variable_in(r, s) && placeholders_can_show(url))
 		ending = url + n;
 	refuse(r, s, "redirect cannot set a query or a fragment",
-		arena_printf(a,
-			"redirect = \"%s\"; which keeps the request's query, or else " BY_REGEX,
-			base, "^.+", arena_printf(a, "%s%s", base, ending)));
+		arena_printf(a, "redirect = \"%s\"; which keeps the request's query, or else %s",
+			base, by_regex(r, s, "^.+", arena_printf(a, "%s%s", base, ending))));
 }
 
 void config_refuse_redirect_url(struct config_reader *r, const config_setting_t *s)

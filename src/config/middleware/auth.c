@@ -1,5 +1,7 @@
 /* Describes `auth` (HTTP basic authentication). */
 #include "config/middleware/internal.h"
+#include "config/reader/placement.h"
+#include "config/reader/tree.h"
 #include "config/shared/source.h"
 #include "config/users.h"
 #include "http/bytes.h"
@@ -110,9 +112,7 @@ static const struct config_key auth_keys[] = {
 	{.name = "users", .type = CONFIG_OWN, .read = config_read_auth_users},
 	{.name = "entries", .type = CONFIG_OWN, .read = read_entries},
 	CONFIG_KEY_OWN("user_header", config_auth, user_header, config_read_editable_header),
-	CONFIG_KEY("forward", CONFIG_FLAG, config_auth, forward,
-		.expected = "true or false, for passing the password on; a login service belongs "
-			    "in \"forward_auth\" instead of \"auth\""),
+	CONFIG_KEY("forward", CONFIG_FLAG, config_auth, forward),
 	{0},
 };
 
@@ -121,6 +121,9 @@ static void read_auth(struct config_reader *r, const config_setting_t *s, void *
 	struct config_auth *auth = to;
 
 	auth->realm = "restricted";
+	if (strstr(tree_first(r, config_member(s, "forward")), "://"))
+		return config_error_needs(r, CONFIG_ERROR, s, "listeners.routes.forward_auth",
+			"is for passwords; for a login service, replace it with forward_auth");
 	config_read_group(r, s, auth_keys, auth);
 	if (config_setting_is_group(s) && !config_setting_get_member(s, "users") &&
 		!config_setting_get_member(s, "entries"))

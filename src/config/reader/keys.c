@@ -270,7 +270,7 @@ static void read_flag(
 	if (config_boolean(s) >= 0)
 		memcpy(to, &v, sizeof(v));
 	else
-		config_error_found(r, s, k->expected ? k->expected : "true or false");
+		config_error_found(r, s, "true or false");
 }
 
 /* Zero needs no unit; any other bare number does. */

@@ -112,8 +112,9 @@ static void refuse_duplicate(struct config_errors *errors, struct config_place a
 	struct span key = duplicate_key(line);
 
 	if (key.n > 0)
-		config_errors_add(errors, CONFIG_ERROR, at, "%.*s: set twice in the same group; merge the two",
-			(int)key.n, (const char *)key.p);
+		config_errors_add(errors, CONFIG_ERROR, at,
+			"%.*s: set twice in the same group; merge the two", (int)key.n,
+			(const char *)key.p);
 	else
 		config_errors_add(errors, CONFIG_ERROR, at,
 			"a key on this line is set twice in the same group; merge the two");

@@ -212,8 +212,9 @@ static const char *scan_string(struct config_scanner *s, const char *p)
 static const char *refuse_unquoted(struct config_scanner *s, const char *p)
 {
 	config_errors_add(s->errors, CONFIG_ERROR, s->at,
-		"%s%sthe value is not a number; put it in double quotes, as in \"5s\", \"10M\" or \"127.0.0.1:8080\"", s->key,
-		s->key[0] ? ": " : "");
+		"%s%sthe value is not a number; put it in double quotes, as in \"5s\", \"10M\" or "
+		"\"127.0.0.1:8080\"",
+		s->key, s->key[0] ? ": " : "");
 	return p + strcspn(p, " \t,;()[]{}\"#");
 }
 

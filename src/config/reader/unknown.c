@@ -321,6 +321,8 @@ void config_refuse_unknown(
 {
 	struct unknown u = {.reader = r, .setting = s, .name = config_setting_name(s)};
 
+	if (config_note(r, s)->is_dropped)
+		return; /* an entry of `paths` has inherited it, and its site reports it */
 	/* Beyond the limit, the error is only counted, so advice would be wasted. */
 	if (r->errors->n_errors >= CONFIG_MESSAGES_MAX)
 		return config_error_as(r, CONFIG_UNKNOWN_KEY, s, NULL, "unknown key");

@@ -31,7 +31,7 @@ static inline const struct keydoc *config_key_above(const struct config_key_path
 struct config_way {
 	const struct keydoc *key, *outer;
 	size_t ups, downs; /* `downs` counts the groups from `outer` to `key` */
-	bool is_found;	   /* false: no enclosing group takes the key, and `outer` is its outermost */
+	bool is_found; /* false: no enclosing group takes the key, and `outer` is its outermost */
 };
 
 /* Finds the shortest way to `key` from the last group of `from`. It enters no other site, route,

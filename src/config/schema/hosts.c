@@ -64,9 +64,9 @@ static void append_route(
 	first = config_index_add(&ds->paths, scope, span_str(key), d->n);
 	if (first < d->n) {
 		config_error(ds->reader, s,
-			"%s with the path \"%s\" is already routed by routes[%u] (line %d%s); each "
+			"%s with the path \"%s\" is already routed on line %d%s; each "
 			"%s must be unique, so merge the two or give this one another path",
-			d->name ? d->name : "any host", path[0] ? path : "/", d->routes[first],
+			d->name ? d->name : "any host", path[0] ? path : "/",
 			l->routes[d->routes[first]].line, l->routes[d->routes[first]].of_file,
 			r->match ? "host, path and match" : "host and path");
 		return;

@@ -16,7 +16,7 @@ struct url {
 	struct span name;
 	unsigned long port; /* 0: none */
 	const char *path;   /* "": none */
-	bool has_scheme, is_plain;
+	bool has_scheme, is_plain, is_tcp;
 };
 
 static bool parse_url(const char *text, struct url *ret)
@@ -29,7 +29,8 @@ static bool parse_url(const char *text, struct url *ret)
 	*ret = (struct url){.name = span_of(name, (size_t)(rest - name)),
 		.port = digits > 0 ? strtoul(rest + 1, NULL, 10) : 0,
 		.path = digits > 0 ? rest + 1 + digits : rest,
-		.has_scheme = scheme_end != NULL};
+		.has_scheme = scheme_end != NULL,
+		.is_tcp = scheme_end && strncasecmp(text, "http", strlen("http")) != 0};
 	ret->is_plain =
 		scheme_end ? strncasecmp(text, "http://", strlen("http://")) == 0 : ret->port == 80;
 	return ret->port <= UINT16_MAX && strchr("/", ret->path[0]);
@@ -45,7 +46,8 @@ static void refuse_port(
 		at = config_place_on_sites_listener(
 			r, s, url->is_plain ? SITES_PLAIN_LISTENER : SITES_LISTENER, bind);
 	config_error_as(r, CONFIG_ERROR, s, at.example,
-		"found %s; a host has no port, so write %s here; the port belongs%s",
+		"found %s; a host has no port, so write %s here; the port belongs%s; to keep the "
+		"usual port, list both",
 		config_found(r, s), url->name.n > 0 ? host : "only the name", at.where);
 }
 
@@ -67,7 +69,11 @@ bool config_refuse_url_as_host(struct config_reader *r, const config_setting_t *
 	host = arena_printf(r->scratch, "host = \"%s%.*s\";",
 		url.is_plain && is_site ? "http://" : "", (int)url.name.n,
 		(const char *)url.name.p);
-	if (url.port > 0 && url.port != (url.is_plain ? 80 : 443))
+	if (url.is_tcp)
+		config_error_needs(r, CONFIG_ERROR, s, "listeners",
+			"is for HTTP and HTTPS; another protocol needs a listener with mode = "
+			"\"tcp\"");
+	else if (url.port > 0 && url.port != (url.is_plain ? 80 : 443))
 		refuse_port(r, s, host, &url);
 	else if (url.name.n == 0 || !(url.has_scheme || url.port > 0 || url.path[0]))
 		return false;

@@ -787,7 +787,7 @@ def test_account_and_certificate_from_traefik_are_used(labs, tmp_path):
 # --- configuration ---
 
 @pytest.mark.parametrize("top, tls, host, status, message", [
-    ("", "acme = true;", "a.example", 78, "tls.acme: needs a top-level group"),
+    ("", "acme = true;", "a.example", 78, "tls.acme: needs the top-level group"),
     ("acme = { agree_tos = false; };", "acme = true;", "a.example", 78, "acme.agree_tos: found false; expected true"),
     ("ACME", 'acme = ["*.a.example"];', "a.example", 78, 'cannot order "*.a.example": a wildcard needs'),
     ("ACME", 'acme = ["a b"];', "a.example", 78, "expected a DNS name"),

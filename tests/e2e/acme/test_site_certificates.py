@@ -81,10 +81,10 @@ def test_each_form_loads_with_and_without_acme(check, value):
     (sites(site("shop", 'certificates = { key = "a"; };')), 78, r"2: sites\[0\].certificates.certificate: missing.*"),
     (sites(site("shop", OWN + "acme = true;")) + INTERNAL, 78, r"2: sites\[0\].acme: .*certificates.*"),
     (sites(site("shop", OWN)) + 'listeners = ( { name = "https"; tls = 1; } );', 78, ".*tls: found integer.*"),
-    (sites(site("shop", 'ssl_certificate = "shop.pem";')), 78, '.*"certificates" on the site.*'),
+    (sites(site("shop", 'ssl_certificate = "shop.pem";')), 78, '.*use "certificates".*'),
     (sites(site("shop", f"tls = {{ {OWN} }};")), 78, ".*on the site.*"),
     (f'listeners = ( {{ mode = "http"; bind = 80; routes = ( {site("shop", OWN)} ); }} );', 78,
-     r".*routes\[0\].certificates: .*tls.certificates on the listener.*"),
+     r".*routes\[0\].certificates: .* on the listener.* tls = . certificates = .*"),
 ], ids=lambda value: re.sub(r"\W+", "_", str(value))[-30:])
 def test_a_mistake_gets_one_message_at_its_place(check, text, status, message):
     result = check(text)

@@ -74,8 +74,8 @@ def test_site_applies_the_keys_of_a_backend(bed):
     ('servers = ["h2c://127.0.0.1:1", "http://127.0.0.1:2"];', "applies to all servers"),
     ('servers = ["h2c://127.0.0.1:1"]; tls = true;', "an https:// address"),
     ('servers = ["127.0.0.1:1"]; tls = { verfy = false; };', 'sites[0].tls.verfy: unknown key; did you mean "verify"'),
-    ('servers = ["127.0.0.1:1"]; tls = { certificates = ["x"]; };', "listener"),
-    ('backend = "b"; tls = { verify = false; };', "set it on the backend"),
+    ('servers = ["127.0.0.1:1"]; tls = { certificates = ["x"]; };', "on the site itself"),
+    ('backend = "b"; tls = { verify = false; };', "move it to the backend"),
 ])
 def test_contradictory_site_is_refused(bed, keys, message):
     result = check(bed, f'{{ host = "a.test"; {keys} }}', more='backends = ({ name = "b"; servers = "[::1]:1"; });')

@@ -64,7 +64,8 @@ def follow(error, place):
 def synonyms(*scopes):
     """The first name of each row that applies in these scopes."""
     rows = re.findall(r'\{(NULL|"\w*"),\s*" (\w+) ', (TOP / "lib/keydoc/synonyms.c").read_text())
-    return sorted({name for scope, name in rows if scope in ("NULL", *(f'"{name}"' for name in scopes))})
+    names = {name for scope, name in rows if scope in ("NULL", *(f'"{name}"' for name in scopes))}
+    return sorted(names - {"certificates"})  # a site has this key
 
 
 @pytest.mark.parametrize("place, scope", [("site", "routes"), ("entry", "routes"), ("top", "")])
@@ -120,6 +121,8 @@ def test_each_key_of_a_site_shows_its_example_there(check):
     ('health_fall = 2;', 'use "health.fall"'),
     ('upload_timeout = "1h";', "the nearest key is timeouts; "),
     ('tls = { client_ca = "/etc/ca.pem"; };', 'tls = { client_hosts = ( { host = '),
+    ('host = "tcp://:2222";', 'at the top level. Example: listeners = ( { mode = "tcp"; '),
+    ('auth = { forward = "http://127.0.0.1:9091/"; };', "Example: forward_auth = { url = "),
     ("deny = true;", "Example: respond = { status = 403; };"),
     ('origins = ["*"];', 'it belongs in "cors"'),
     ('weight = 2;', 'it belongs in "servers"'),
@@ -132,11 +135,13 @@ def test_each_key_of_a_site_shows_its_example_there(check):
     ('host = "http://example.com/";', 'found "http://example.com/"; expected a host name, not a URL. '
      'Example: host = "http://example.com";'),
     ('host = "http://example.com:8080";', 'write host = "http://example.com"; here; the port belongs on the listener '
-     'of the sites, so write this at the top level. Example: listeners = ( { name = "http"; bind = ["*:8080"]; } );'),
+     'of the sites, so write this at the top level; to keep the usual port, list both. '
+     'Example: listeners = ( { name = "http"; bind = ["*:8080"]; } );'),
     ('host = "example.com/app";', 'Example: host = "example.com"; path = "/app";'),
     ('host = "example.com, www.example.com";', "several hosts need a list"),
     ('host = "example.com:8443";', 'write host = "example.com"; here; the port belongs on the listener of the sites, '
-     'so write this at the top level. Example: listeners = ( { name = "https"; bind = ["*:8443"]; } );'),
+     'so write this at the top level; to keep the usual port, list both. '
+     'Example: listeners = ( { name = "https"; bind = ["*:8443"]; } );'),
 ])
 def test_a_guess_on_a_site(check, guess, advice):
     [error] = check(file(guess, defined("")))
@@ -170,6 +175,12 @@ def test_a_name_like_no_key_leads_to_the_help(check):
 def test_a_condition_on_an_entry_of_paths_belongs_in_match(check):
     [error] = check(file('paths = ( { path_regex = "[.]php$"; } );'))
     assert check(file(f'paths = ( {{ {error.partition(" Example: ")[2]} }} );')) == []
+
+
+def test_a_capture_group_in_the_redirect_of_an_entry_keeps_the_sites_servers(check):
+    [error] = check(file(entry='redirect = "/posts/$1";'))
+    line = re.search("redirect_regex = .*", error)[0]
+    assert "status = 301" in line and "respond" not in line and check(file(entry=line)) == []
 
 
 def test_passthrough_on_a_site_leads_to_a_listener(check):

@@ -92,7 +92,7 @@ def test_off_is_accepted_and_a_backend_name_lists_its_servers(tmp_path):
 def test_errors_name_only_keys_that_are_in_the_file(tmp_path):
     site = '{ host = "a.example"; servers = "127.0.0.1:1"; }'
     for text, message in (
-            (f'sites = ({site}); listeners = ({{ bind = 443; servers = "127.0.0.1:1"; }});', ": sites: "),
+            (f'sites = ({site}); listeners = ({{ bind = 443; servers = "127.0.0.1:1"; }});', '"sites" already'),
             (f'sites = ({site}); listeners = ({{ name = "https"; tls = {{ hsts = "1d"; }}; }});', ": sites: needs"),
             (f'sites = ({site}); acme = {{ email = "${{MAIL}}"; agree_tos = true; }};', "variable outside the quotes")):
         write(tmp_path, text)

@@ -243,7 +243,7 @@ def test_mistakes_get_one_error(lab):
         'SITE APP paths = ["/a"];': 'sites[0].paths[0]: found "/a"; expected a group',
         'SITE APP paths = "/a";': 'sites[0].paths: found "/a"; expected a list',
         'SITE APP path = "/app";' + paths(HOOK): "sites[0].paths[0].path: is outside the site's path",
-        "SITE APP" + paths('path = "/a"; retries = 0;'): 'own "servers"',
+        "SITE APP" + paths('path = "/a"; retries = 0;'): "its own servers",
         "SITE APP PASSWORD" + paths('path = "/a"; auth = false;'): "public = true",
         "SITE APP VPN" + paths('path = "/a"; allow = [];'): "public = true",
         "SITE APP" + paths('path = "/a"; VPN', 'path = "/A";'): "differs only in letter case",

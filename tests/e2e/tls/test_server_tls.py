@@ -296,7 +296,7 @@ def test_bad_settings_leave_the_running_configuration_alone(start):
         ("tls = false;", f"https://{GOOD}", "requires TLS"),
         ("tls = 5;", GOOD, "expected"),
         (MUTUAL, f"http://{GOOD}", "all servers"),
-        (MUTUAL + 'protocol = "h2c";', GOOD, 'expected "h2"'),
+        (MUTUAL + 'protocol = "h2c";', GOOD, 'write protocol = "h2"'),
         ("", "unix:", "107 bytes"),
         ("", "unix:/" + "x" * 107, "107 bytes"),
         ("health = { port = 80; };", "unix:@/app.sock", "health.port"),

@@ -196,8 +196,7 @@ Test(shared, errors_name_the_file_and_line)
 		 "} );",
 			WEB,
 			"t.conf:2: listeners[0].routes[1].host: a.test with the path \"/\" is "
-			"already routed by "
-			"routes[0] (line 2 of web.conf)"},
+			"already routed on line 2 of web.conf"},
 	};
 	char local[256];
 

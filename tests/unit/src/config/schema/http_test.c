@@ -123,10 +123,10 @@ Test(config_http, duplicate_host_and_path_are_refused)
 		      "{ host = [\"c\", \"b\"]; path = \"//x\"; " REDIRECT
 		      ",\n{ path = \"/\"; " REDIRECT ",\n{" REDIRECT,
 		"t.conf:2: listeners[0].routes[1].host[1]: b with the path \"/x\" is already "
-		"routed by routes[0] (line 1); each host and path must be unique, so merge the two "
+		"routed on line 1; each host and path must be unique, so merge the two "
 		"or give this one another path\n"
 		"t.conf:4: listeners[0].routes[3]: any host with the path \"/\" is already routed "
-		"by routes[2] (line 3); each host and path must be unique, so merge the two or "
+		"on line 3; each host and path must be unique, so merge the two or "
 		"give this one another path");
 }
 
@@ -190,8 +190,8 @@ Test(config_http, invalid_path_causes_no_duplicate_route_error)
 		"t.conf:1: listeners[0].routes[0].path: found \"x\"; expected a path, without "
 		"query, \"..\" and \"//\"\nt.conf:2: listeners[0].routes[1].path: found integer 5; "
 		"expected a path, without query, \"..\" and \"//\"\nt.conf:4: "
-		"listeners[0].routes[3]: any host with the path \"/\" is already routed by "
-		"routes[2] (line 3); each host and path must be unique, so merge the two or give "
+		"listeners[0].routes[3]: any host with the path \"/\" is already routed on line 3; "
+		"each host and path must be unique, so merge the two or give "
 		"this one another path");
 }
 

@@ -10,7 +10,7 @@ struct announced_route route_listing_entry(const struct config_listener *l, size
 	unsigned flags =
 		(route >= l->n_routes - l->n_discovered ? ANNOUNCED_DISCOVERED : 0) |
 		(r->action == ACTION_BACKEND ? ANNOUNCED_BACKEND : 0) |
-		(r->forward ? 0 : ANNOUNCED_NO_FORWARD) |
+		(r->forward ? 0 : ANNOUNCED_NO_FORWARD) | (r->has_star ? ANNOUNCED_STAR : 0) |
 		(r->match && r->has_private_match ? ANNOUNCED_PRIVATE_CONDITION : 0) |
 		(r->match && condition_tests_client(r->match) ? ANNOUNCED_TESTS_CLIENT : 0);
 	uint64_t condition = r->match ? r->match_digest : 0;

@@ -340,7 +340,7 @@ static bool leaves_node(struct http_exchange *x, struct match_input *in, int *ro
 	if (x->restart.has_failed)
 		return false;
 	if (x->conn->hop)
-		return http_hop_screen(x, in->host, *route);
+		return http_hop_screen(x, in, *route);
 	if (!f || !f->has_peers)
 		return false;
 	/* A request that has moved to the TLS listener is forwarded only if `nodes` requires it. */

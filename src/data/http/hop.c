@@ -207,7 +207,21 @@ bool http_hop_should_return(const struct http_exchange *x, struct span host, int
 	       forwarding_stand_in(v, l, r, forwarding_pattern(r, host), 0);
 }
 
-bool http_hop_screen(struct http_exchange *x, struct span host, int route)
+/* The sender has chosen the most specific route, and may not know that it is a starred one. */
+static bool star_gives_way(const struct own_request *own)
+{
+	const struct forwarding *f = forwarding_of(own->snapshot);
+	const struct forwarding_listener *l =
+		f ? forwarding_own_listener(f, own->listener->name) : NULL;
+	struct forwarding_request r = {.own = *own};
+
+	if (!l)
+		return false;
+	r.arrival = forwarding_typical_arrival(f, l, l->has_tls ? own->in->host : span_str(""));
+	return forwarding_star_gives_way(f, &r, &(struct forwarding_choice){0});
+}
+
+bool http_hop_screen(struct http_exchange *x, struct match_input *in, int route)
 {
 	const struct config_listener *l = http_exchange_listener(x);
 	const struct config_route *r = route >= 0 ? &l->routes[route] : NULL;
@@ -219,9 +233,10 @@ bool http_hop_screen(struct http_exchange *x, struct span host, int route)
 	/* A reload may have removed the route that the sender chose. A less specific route must not
 	 * serve the request in its place, because it can belong to another application. */
 	if (r)
-		entry = forwarding_own_entry(l, r, host);
+		entry = forwarding_own_entry(l, r, in->host);
 	if (!r || !r->forward || (x->listener != x->conn->listener && !config_route_has_nodes(r)) ||
-		(uint32_t)forwarding_rank(&entry) < x->conn->hop->header.terms.rank) {
+		(uint32_t)forwarding_rank(&entry) < x->conn->hop->header.terms.rank ||
+		(r->has_star && star_gives_way(&(struct own_request){v, l, r, in}))) {
 		http_hop_decline(x, END_NO_ROUTE);
 		return true;
 	}
@@ -230,7 +245,7 @@ bool http_hop_screen(struct http_exchange *x, struct span host, int route)
 	/* Without a server, the request returns to the sender, unless no other node is left to
 	 * try. */
 	if (http_hop_may_decline(x) ? r->closed || (b && b->n_servers == 0)
-				    : http_hop_should_return(x, host, route)) {
+				    : http_hop_should_return(x, in->host, route)) {
 		http_hop_decline(x, END_NO_SERVER);
 		return true;
 	}

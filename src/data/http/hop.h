@@ -57,7 +57,7 @@ bool http_hop_admit(struct http_exchange *x);
 
 /* Declines a request that this node cannot serve, before any middleware counts it. Returns whether it
  * did. `route` is the result of route_find(). */
-bool http_hop_screen(struct http_exchange *x, struct span host, int route);
+bool http_hop_screen(struct http_exchange *x, struct match_input *in, int route);
 
 /* Returns a request that no server has processed to its sender. */
 void http_hop_decline(struct http_exchange *x, enum end_reason reason);

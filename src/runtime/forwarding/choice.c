@@ -9,6 +9,7 @@
 #include "runtime/forwarding/nodes.h"
 #include "runtime/forwarding/owner.h"
 #include "runtime/forwarding/rank.h"
+#include "runtime/forwarding/stars.h"
 #include "runtime/route.h"
 
 /* --- the nodes that may serve the request --- */
@@ -73,6 +74,10 @@ static const char *why_forbidden(const struct forwarding_search *s,
 		(is_foreign && may_evade_route(&own)))
 		return "its guards differ from those of this node, or it needs a client "
 		       "certificate";
+	if (s->starred &&
+		!protection_is_kept(&offer->found,
+			&(struct own_request){own.snapshot, own.listener, s->starred, own.in}))
+		return "it lacks an access rule of this node's route, whose path ends with /*";
 	if (protection_rewrite_may_evade(
 		    s->request->arrival.listener->routes, l->routes, &offer->found, &own))
 		return "it rewrites the path, and lacks a guard that this node has on the host";
@@ -245,30 +250,39 @@ static struct forwarding_request without_fallback(struct forwarding_request r)
 	return r;
 }
 
+/* Sets s->path, which may borrow `normal`. Returns false if the path cannot be normalized. */
+static bool set_path(struct forwarding_search *s, uint8_t normal[HTTP_HEAD_MAX])
+{
+	int n;
+
+	s->path = s->request->own.in->request->path;
+	if (s->path.n == 0 || s->path.p[0] != '/') /* OPTIONS * */
+		s->path = span_str("/");
+	if (http_path_is_plain(s->path))
+		return true;
+	n = s->path.n <= HTTP_HEAD_MAX ? http_path_normalize(s->path, normal) : HTTP_PATH_BAD;
+	if (n >= 0)
+		s->path = span_of(normal, (size_t)n);
+	return n >= 0;
+}
+
 static struct forwarding_choice choose_for(const struct forwarding *f,
 	const struct forwarding_request *request, const struct config_route *away)
 {
 	const struct forwarding_request own = without_fallback(*request), *r = &own;
-	struct forwarding_search s = {
-		.table = f, .request = r, .path = r->own.in->request->path, .away = away};
+	struct forwarding_search s = {.table = f, .request = r, .away = away};
 	uint8_t normal[HTTP_HEAD_MAX];
 	struct forwarding_choice choice;
-	int n = 0;
+	bool is_normal;
 
 	if (!r->arrival.listener)
 		return (struct forwarding_choice){0};
-	if (s.path.n == 0 || s.path.p[0] != '/') /* OPTIONS * */
-		s.path = span_str("/");
-	if (!http_path_is_plain(s.path)) {
-		n = s.path.n <= sizeof(normal) ? http_path_normalize(s.path, normal)
-					       : HTTP_PATH_BAD;
-		s.path = n < 0 ? s.path : span_of(normal, (size_t)n);
-	}
+	is_normal = set_path(&s, normal);
 	choice = choose(&s);
 	/* A path that cannot be normalized is not forwarded, because the nodes' guards for it
 	 * cannot be compared. If its start belongs to another node's route, no local route may
 	 * serve it either. A route's own `nodes` leaves that judgment to the listed node. */
-	if (n < 0 && (choice.is_foreign || !choice.is_left_out))
+	if (!is_normal && (choice.is_foreign || !choice.is_left_out))
 		return (struct forwarding_choice){.is_foreign = choice.is_foreign};
 	return choice;
 }
@@ -312,11 +326,34 @@ static struct forwarding_choice choose_during_restart(
 	return successor;
 }
 
+__attribute__((noinline)) bool forwarding_star_gives_way(const struct forwarding *f,
+	const struct forwarding_request *request, struct forwarding_choice *ret)
+{
+	struct forwarding_request r;
+	struct forwarding_search s = {.table = f, .request = &r, .starred = request->own.route};
+	uint8_t normal[HTTP_HEAD_MAX];
+	struct match_input in;
+	bool is_normal;
+
+	if (!request->arrival.listener)
+		return false;
+	r = without_fallback(forwarding_without_stars(request, &in));
+	is_normal = set_path(&s, normal);
+	if (!forwarding_star_skips_rule(&s))
+		return false;
+	*ret = is_normal ? choose(&s) : (struct forwarding_choice){0};
+	ret->is_foreign = true;
+	return true;
+}
+
 struct forwarding_choice forwarding_choose(
 	const struct forwarding *f, const struct forwarding_request *r)
 {
 	const struct own_request *own = &r->own;
+	struct forwarding_choice choice;
 
+	if (own->route && own->route->has_star && forwarding_star_gives_way(f, r, &choice))
+		return choice;
 	if (!own->route || !own->route->is_away)
 		return choose_for(f, r, NULL);
 	return forwarding_route_may_wait(own->snapshot, generation_of(own), own->route)

@@ -86,7 +86,7 @@ bool claimed_request(const struct config_listener *l, const struct config_route 
 	struct match_input *in, struct span path)
 {
 	struct protection_probe probe = {l, in, path, true};
-	struct subject s = {l, route, {in->host, path, protection_test, &probe, false}};
+	struct subject s = {l, route, {in->host, path, .test = protection_test, .arg = &probe}};
 	struct claim claim;
 
 	return find(&s, in->snapshot, members_of(in->snapshot), &claim);
@@ -108,7 +108,7 @@ bool claimed_route(const struct config_listener *l, const struct config_route *r
 {
 	struct subject s = {l, route,
 		{span_str(route->n_names > 0 ? route->names[0] : ""),
-			span_str(route->path[0] ? route->path : "/"), assume, &s, false}};
+			span_str(route->path[0] ? route->path : "/"), .test = assume, .arg = &s}};
 
 	return find(&s, v, members, ret);
 }

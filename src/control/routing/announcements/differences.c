@@ -127,7 +127,7 @@ static struct outcome outcome_of(const struct route_table *t, const struct annou
 {
 	uint64_t condition = e->condition;
 	struct route_query q = {span_str(e->pattern), span_str(e->path[0] ? e->path : "/"),
-		protection_has_condition, &condition, false};
+		.test = protection_has_condition, .arg = &condition};
 	const struct announced_route *r;
 	struct route_candidates found;
 

@@ -69,7 +69,8 @@ static int judge(const struct node *own, const struct node *other, const char *r
 	probe = (struct protection_probe){l, &in,
 		span_of(normal, (size_t)http_path_normalize(in.request->path, normal)), false};
 	route_table_find(other->table,
-		&(struct route_query){in.host, probe.path, protection_test, &probe, false}, &found);
+		&(struct route_query){in.host, probe.path, .test = protection_test, .arg = &probe},
+		&found);
 	*ret = protection_is_kept(&found, &own_request) ? MEMBER_SERVES : MEMBER_WEAKER;
 	if (found.n == 0)
 		*ret = MEMBER_NO_ROUTE;

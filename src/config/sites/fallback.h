@@ -19,7 +19,7 @@ void config_add_fallback(struct config_reader *r, const struct config_setting_t 
 bool config_is_added_fallback(const struct config_setting_t *s);
 
 /* Tests for that route, also in a file from --print-config. It gives way like no route at all: to a stopped
- * container, and to another node. */
+ * container, and to another node. It is not announced, or it would take the requests of other nodes' routes. */
 static inline bool config_route_is_fallback(const struct config_route *r)
 {
 	return r->priority == CONFIG_FALLBACK_PRIORITY && r->action == ACTION_REDIRECT;

@@ -1,9 +1,13 @@
 """A starred path, and the redirect beside plain routes, leave other members the requests that they had with 0.6.0."""
 
+import contextlib
+import http.client
+
 import pytest
 
 from harness import release
 from harness.doors_lab import BOB
+from harness.lab import inside, wait_until
 from harness.labs.dashboard_lab import write_users
 from harness.labs.forward_lab import A, B, C, CLIENT, forward_labs, route, routes
 from harness.town import VIP
@@ -65,3 +69,19 @@ def test_nodes_with_one_file_serve_their_starred_routes(labs, released):
     file = [route(A, f'allow = "10.0.0.0/8"; paths = ({{ {ADMIN} {PASSWORD} allow = "{CLIENT}"; }});')]
     lab = start_with(labs(), file, file, released=released)
     assert results(lab, A, "/admin/x") == [401, "lb-01"]
+
+
+def test_the_added_redirect_takes_no_request_from_a_member(labs):
+    def status(host):
+        with inside(lab.town.machine("client")), contextlib.closing(http.client.HTTPConnection(lab.address)) as c:
+            c.request("GET", "/", headers={"Host": host})
+            return c.getresponse().status
+
+    lab = labs()
+    for node, site, plain in zip(lab.nodes, (B, A), ("*.aegisagent.ai", "printer.lan")):
+        node.changes["top"] = f"sites = ( {route(site)} );"
+        node.changes["listeners"] = f""", {{ name = "http"; routes = ( {route(plain, to=A)} ); }},
+            {{ name = "https"; bind = "*:8443"; tls = {{ certificates = ["{lab.town.folder}/site.pem"]; }}; }}"""
+    lab.start()
+    wait_until(lambda: status("printer.lan") == 200, 30, "the member's routes")
+    assert status(A) == 200

@@ -1,5 +1,6 @@
 /* Derives this node's announcement from its routes, certificates and servers. */
 #include "config/protection/listing.h"
+#include "config/sites/fallback.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
 #include "control/routing/announcements/internal.h"
@@ -197,7 +198,8 @@ static void put_host(struct description *d, const char *pattern, size_t route)
 		for (size_t i = 0; i < l->hosts[at].n_routes; i++) {
 			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
 
-			done |= (!r->is_away || awaited_by(d->servers, r)) &&
+			done |= !config_route_is_fallback(r) &&
+				(!r->is_away || awaited_by(d->servers, r)) &&
 				!is_claimed(d, r, &(struct claim){0}) && assess_route(&a, r);
 		}
 		if (a.usable + a.unusable == 0 && !a.has_elsewhere)
@@ -279,6 +281,8 @@ static void put_route(void *arg, struct announced_route *entry, const struct con
 	bool yields = from && is_claimed(d, from, &claim);
 	uint8_t nodes[UINT8_MAX];
 
+	if (from && config_route_is_fallback(from))
+		return;
 	if (from && !yields && is_usable(d->servers, from) &&
 		!forwarding_steps_aside(
 			servers_snapshot(d->servers), d->listener, from, entry->pattern))

@@ -213,21 +213,25 @@ struct overlap {
 };
 
 /* Tests whether a third route gets all of them before one of the two does. */
-static bool is_hidden(const struct config_listener *l, const struct overlap *o)
+static bool is_hidden(
+	const struct config_route *all, struct host_index *hosts, const struct overlap *o)
 {
-	for (const struct config_route *r = l->routes; r < l->routes + l->n_routes; r++) {
+	struct host_index_hits hits = host_index_covering(hosts, o->host);
+
+	for (size_t i = 0; i < hits.n; i++) {
+		const struct config_route *r = &all[hits.all[i]];
 		bool has_all_cases = !o->paths.any_case || r->any_case || !r->path[0];
 
 		if (r != o->route && r != o->other && !r->match && has_all_cases &&
-			is_within(o->paths, path_rule(r)) && host_rank(r, o->host) >= 0 &&
+			is_within(o->paths, path_rule(r)) &&
 			outranks(r, o->other_loses ? o->route : o->other, o->host))
 			return true;
 	}
 	return false;
 }
 
-bool rival_takes_requests(const struct config_listener *l, const struct config_route *route,
-	const struct config_route *other, const char *other_path)
+bool rival_takes_requests(const struct config_route *all, struct host_index *hosts,
+	const struct config_route *route, const struct config_route *other, const char *other_path)
 {
 	struct overlap o = {route, other, .other_loses = other_path != NULL};
 	struct http_path_rule of_other = path_rule(other);
@@ -246,7 +250,7 @@ bool rival_takes_requests(const struct config_listener *l, const struct config_r
 				 : precedence_host_covers(b, a) ? a
 								: NULL;
 			if (o.host && (o.other_loses || outranks(route, other, o.host)) &&
-				!is_hidden(l, &o))
+				!is_hidden(all, hosts, &o))
 				return true;
 		}
 	return false;

@@ -4,6 +4,7 @@
 #define CONFIG_ROUTING_RIVALS_H
 
 #include "config/config.h"
+#include "config/routing/host_index.h"
 
 /* What a route can have that another lacks. */
 enum rival_rule {
@@ -25,9 +26,10 @@ enum rival_rule rival_rule_lacking(
  * makes no difference, and within a site neither does letter case. */
 bool rival_is_duplicate(const struct config_route *a, const struct config_route *b);
 
-/* Tests whether `route` can get a request that would otherwise go to `other`. Both are among l->routes.
+/* Tests whether `route` can get a request that would otherwise go to `other`. Both are among `all`,
+ * which `hosts` indexes.
  * If `other_path` is not NULL, `other` counts as having that path, and as losing to `route`. */
-bool rival_takes_requests(const struct config_listener *l, const struct config_route *route,
-	const struct config_route *other, const char *other_path);
+bool rival_takes_requests(const struct config_route *all, struct host_index *hosts,
+	const struct config_route *route, const struct config_route *other, const char *other_path);
 
 #endif

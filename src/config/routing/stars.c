@@ -25,6 +25,7 @@ struct resolution {
 	struct config_route *routes; /* as they were read */
 	struct star *stars;	     /* by route */
 	struct trial literal, now;   /* with every star literal, and with the present choice */
+	struct host_index *hosts;
 	bool has_containers;
 };
 
@@ -68,25 +69,27 @@ static struct trial try_out(const struct resolution *x, bool with_wildcards)
 static struct literal_star find_duplicate(const struct resolution *x, size_t i)
 {
 	const struct config_route *all = x->now.listener.routes;
+	struct host_index_hits hits = host_index_overlapping(x->hosts, &all[i]);
 
-	for (size_t k = 0; k < x->listener->n_routes; k++)
-		if (k != i && rival_is_duplicate(&all[i], &all[k]))
-			return (struct literal_star){STAR_DUPLICATES, &all[k], RIVAL_NONE};
+	for (const size_t *k = hits.all; k < hits.all + hits.n; k++)
+		if (*k != i && rival_is_duplicate(&all[i], &all[*k]))
+			return (struct literal_star){STAR_DUPLICATES, &all[*k], RIVAL_NONE};
 	return (struct literal_star){0};
 }
 
 /* A route whose own star stays literal still says which requests were meant to be protected. */
 static struct literal_star find_lost_rule(const struct resolution *x, size_t i)
 {
-	const struct config_listener *l = &x->now.listener;
+	const struct config_route *all = x->now.listener.routes;
+	struct host_index_hits hits = host_index_overlapping(x->hosts, &all[i]);
 
-	for (size_t k = 0; k < l->n_routes; k++) {
-		const char *meant = is_wildcard(&x->stars[k]) ? NULL : x->stars[k].path;
-		enum rival_rule rule = rival_rule_lacking(&l->routes[i], &l->routes[k]);
+	for (const size_t *k = hits.all; k < hits.all + hits.n; k++) {
+		const char *meant = is_wildcard(&x->stars[*k]) ? NULL : x->stars[*k].path;
+		enum rival_rule rule = rival_rule_lacking(&all[i], &all[*k]);
 
 		if (rule != RIVAL_NONE &&
-			rival_takes_requests(l, &l->routes[i], &l->routes[k], meant))
-			return (struct literal_star){STAR_SKIPS_RULE, &l->routes[k], rule};
+			rival_takes_requests(all, x->hosts, &all[i], &all[*k], meant))
+			return (struct literal_star){STAR_SKIPS_RULE, &all[*k], rule};
 	}
 	return (struct literal_star){0};
 }
@@ -193,6 +196,7 @@ void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
 	if (!has_stars)
 		return;
 	x.has_containers = sites_is_entrypoint(list, l->name);
+	x.hosts = host_index_new(r->scratch, routes, l->n_routes);
 	x.literal = try_out(&x, false);
 	/* A star that turns literal changes what other entries inherit, and which routes they compete with. */
 	do

@@ -1,6 +1,7 @@
 """A path that ends with /* means the path without it, unless that would open what the file protects."""
 
 import re
+import resource
 
 import pytest
 
@@ -70,6 +71,15 @@ def test_a_route_does_not_replace_the_redirect_to_https(lab):
     lab.load("SITE APP PASSWORD", http="routes = " + entries('redirect = { scheme = "https"; };', API + "API"))
     assert "the redirect to HTTPS" in star_warnings(lab)[0]
     assert lab.visit("/api/x", tls=False).status == 301
+
+
+def test_many_stars_load_about_as_fast_as_other_paths(lab):
+    def cpu_seconds(path):
+        sites = [f'host = "s{i}.example.test"; backend = "app";' + paths(path + "VPN") for i in range(3000)]
+        before = resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime
+        assert lab.check(*sites, top='backends = ({ name = "app"; APP });').returncode == 0
+        return resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime - before
+    assert cpu_seconds(ADMIN) < 3 * cpu_seconds('path = "/admin"; ') + 1
 
 
 def test_a_starred_site_does_not_open_what_a_literal_entry_was_meant_for(lab):

@@ -372,6 +372,7 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 	config_expand_short_forms(r, config_root_setting(parsed));
 	config_declare_discovered(r, config_root_setting(parsed));
 	config_read_group(r, root, config_keys, c);
+	config_complete_http_listeners(r, root);
 	if (r->is_survey)
 		return;
 	config_check(r, root);

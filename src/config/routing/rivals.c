@@ -113,6 +113,62 @@ enum rival_rule rival_rule_lacking(
 	return found;
 }
 
+static struct config_middleware address_lists_of(const struct config_listener *l)
+{
+	return (struct config_middleware){.allow = l->allow,
+		.n_allow = l->n_allow,
+		.allow_set = l->allow_set,
+		.deny = l->deny,
+		.n_deny = l->n_deny,
+		.deny_set = l->deny_set};
+}
+
+static bool asks_for_certificates(const struct config_listener *l)
+{
+	return l->tls && l->tls->n_mtls > 0;
+}
+
+enum rival_rule rival_listener_rule_lacking(const struct config_listener *l,
+	const struct config_route *route, const struct config_listener *other)
+{
+	const struct config_middleware own_lists = address_lists_of(l),
+				       lists = address_lists_of(other);
+	const struct config_route have[] = {
+		{.middleware = l->middleware}, {.middleware = &own_lists}};
+	const struct config_route want[] = {
+		{.middleware = other->middleware}, {.middleware = &lists}};
+
+	for (size_t i = 0; i < 2; i++) {
+		enum rival_rule rule = rival_rule_lacking(route, &want[i]);
+
+		if (rule != RIVAL_NONE && rival_rule_lacking(&have[0], &want[i]) != RIVAL_NONE &&
+			rival_rule_lacking(&have[1], &want[i]) != RIVAL_NONE)
+			return rule;
+	}
+	return asks_for_certificates(other) && !asks_for_certificates(l) ? RIVAL_CLIENT_CERT
+									 : RIVAL_NONE;
+}
+
+bool rival_admits_few(const struct config_route *r)
+{
+	for (size_t i = 0; i < count_groups(r); i++)
+		if (config_has_login(group_at(r, i)) || group_at(r, i)->n_allow > 0)
+			return true;
+	return false;
+}
+
+/* Leaves out the mark of path_prefix. */
+static const char *condition_of(const struct config_route *r)
+{
+	return r->match ? r->selector + (r->selector[0] == '*') : NULL;
+}
+
+bool rival_lacks_condition(const struct config_route *route, const struct config_route *other)
+{
+	return other->match && !text_eq(condition_of(other), condition_of(route)) &&
+	       !text_eq(condition_of(other), condition_of(config_route_site(route)));
+}
+
 /* --- hosts and paths --- */
 
 /* A route without `host` has the one pattern "". */
@@ -176,6 +232,17 @@ static bool intersect(struct http_path_rule a, struct http_path_rule b, struct h
 	else
 		return false;
 	return true;
+}
+
+bool rival_shares_path(
+	const struct config_route *route, const struct config_route *other, const char *other_path)
+{
+	struct http_path_rule of_other = path_rule(other), both;
+
+	if (other_path)
+		of_other = (struct http_path_rule){.path = span_str(other_path)};
+	of_other.any_case = true;
+	return intersect(path_rule(route), of_other, &both);
 }
 
 /* Returns how specific the route's best pattern for `host` is, or -1 if it has none. */

@@ -31,7 +31,9 @@ static const char *explain(
 		[RIVAL_DENY] = "deny list",
 		[RIVAL_CHALLENGE] = "challenge",
 		[RIVAL_REFUSAL] = "error response",
-		[RIVAL_HTTPS] = "redirect to HTTPS"};
+		[RIVAL_HTTPS] = "redirect to HTTPS",
+		[RIVAL_CLIENT_CERT] = "check of client certificates",
+		[RIVAL_CONDITION] = "match condition"};
 
 	switch (why.reason) {
 	case STAR_IS_EXACT:
@@ -47,6 +49,14 @@ static const char *explain(
 			", because the route would take requests away from the %s at line %d%s; if "
 			"that is intended, write %s",
 			rules[why.rule], why.other->line, why.other->of_file, line_to_write);
+	case STAR_LACKS_RULE:
+	case STAR_LACKS_LISTENER_RULE:
+		return arena_printf(r->scratch,
+			", because the route lacks the %s %s the route at line %d%s; if that is "
+			"intended, write %s",
+			rules[why.rule],
+			why.reason == STAR_LACKS_RULE ? "of" : "on the listener of",
+			why.other->line, why.other->of_file, line_to_write);
 	case STAR_MAY_SKIP_LABELS:
 		return arena_printf(r->scratch,
 			", because the route could take requests away from a login or an address "

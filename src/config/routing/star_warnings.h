@@ -12,6 +12,8 @@ struct literal_star {
 		STAR_IS_EXACT,
 		STAR_DUPLICATES, /* `other` has the path already */
 		STAR_SKIPS_RULE, /* the route would take requests from the `rule` of `other` */
+		STAR_LACKS_RULE, /* the route could be a way around the `rule` of `other` */
+		STAR_LACKS_LISTENER_RULE, /* or around that of its listener */
 		STAR_MAY_SKIP_LABELS,
 		STAR_BREAKS_SITE, /* the site's `paths` would have an error */
 	} reason;

@@ -1,5 +1,6 @@
 #include "config/routing/stars.h"
 
+#include "config/protection/server_sets.h"
 #include "config/routing/rivals.h"
 #include "config/routing/star_warnings.h"
 #include "config/sites/inherit.h"
@@ -18,8 +19,16 @@ struct trial {
 	bool *has_errors; /* by the index of a site */
 };
 
+struct file {
+	const struct resolution *listeners;
+	size_t n_listeners;
+	const struct server_set *servers; /* by backend */
+};
+
+/* The work on one listener. */
 struct resolution {
 	struct config_reader *reader;
+	const struct file *file;
 	const config_setting_t *list;
 	const struct config_listener *listener;
 	struct config_route *routes; /* as they were read */
@@ -110,6 +119,75 @@ static struct literal_star find_replaced_rule(const struct resolution *x, size_t
 	return (struct literal_star){0};
 }
 
+static bool shares_servers(
+	const struct file *file, const struct config_route *a, const struct config_route *b)
+{
+	for (size_t i = 0; i < config_route_n_backends(a); i++)
+		for (size_t k = 0; k < config_route_n_backends(b); k++)
+			if (server_sets_overlap(&file->servers[config_route_backend(a, i)],
+				    &file->servers[config_route_backend(b, k)]))
+				return true;
+	return false;
+}
+
+/* Tests whether the rules of `other` may be meant for what `route` leads to. Those of a status page, a
+ * redirect or a default 404 are not. The site of an entry gets its requests anyway, so an entry can only
+ * open further servers. */
+static bool is_concerned(
+	const struct file *file, const struct config_route *route, const struct config_route *other)
+{
+	if (route->nesting > 0)
+		return shares_servers(file, route, other) &&
+		       !shares_servers(file, config_route_site(route), other);
+	return other->action == route->action || other->match ||
+	       (config_route_refuses(other) && other->path[0]);
+}
+
+/* Compares route i with route k of the listener `of`. */
+static struct literal_star compare_rules(
+	const struct resolution *x, size_t i, const struct resolution *of, size_t k)
+{
+	const struct config_route *route = &x->now.listener.routes[i];
+	const struct config_route *other = &of->literal.listener.routes[k];
+	enum rival_rule rule;
+
+	if ((of == x && k - other->nesting == i) || !is_concerned(x->file, route, other) ||
+		!rival_shares_path(route, other, of->stars[k].path))
+		return (struct literal_star){0};
+	rule = rival_rule_lacking(route, other);
+	if (rule != RIVAL_NONE && of == x && route->nesting > 0) /* find_lost_rule() decides */
+		return (struct literal_star){0};
+	if (rule == RIVAL_NONE && rival_lacks_condition(route, other))
+		rule = RIVAL_CONDITION;
+	if (rule != RIVAL_NONE)
+		return (struct literal_star){STAR_LACKS_RULE, other, rule};
+	if (of != x)
+		rule = rival_listener_rule_lacking(x->listener, route, of->listener);
+	return (struct literal_star){
+		rule != RIVAL_NONE ? STAR_LACKS_LISTENER_RULE : STAR_IS_WILDCARD, other, rule};
+}
+
+/* An open route also gets requests that had no route, on another listener or because a condition failed.
+ * It then takes nothing away from a rule, and is still a way around it. */
+static struct literal_star find_way_around(const struct resolution *x, size_t i)
+{
+	const struct config_route *route = &x->now.listener.routes[i];
+	const struct resolution *all = x->file->listeners;
+	struct literal_star found = {0};
+
+	if (route->action == ACTION_REDIRECT || route->action == ACTION_RESPOND ||
+		rival_admits_few(route))
+		return found;
+	for (const struct resolution *of = all; of < all + x->file->n_listeners && !found.reason;
+		of++) {
+		struct host_index_hits hits = host_index_overlapping(of->hosts, route);
+
+		for (size_t k = 0; k < hits.n && !found.reason; k++)
+			found = compare_rules(x, i, of, hits.all[k]);
+	}
+	return found;
+}
+
 /* Labels come and go, so they cannot decide what a file means. A route without an access rule of its own
  * must assume that they have one. For other routes, runtime/route.c compares the rules. */
 static bool may_skip_labels(const struct resolution *x, const struct config_route *route)
@@ -127,6 +205,8 @@ static struct literal_star find_conflict(const struct resolution *x, size_t i)
 		found = find_lost_rule(x, i);
 	if (!found.reason)
 		found = find_replaced_rule(x, i);
+	if (!found.reason)
+		found = find_way_around(x, i);
 	if (!found.reason && may_skip_labels(x, &x->now.listener.routes[i]))
 		found.reason = STAR_MAY_SKIP_LABELS;
 	return found;
@@ -177,31 +257,56 @@ static void apply(const struct resolution *x, size_t i)
 		rival_rule_lacking(&x->literal.listener.routes[i], now) != RIVAL_NONE;
 }
 
-void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
-	const struct config_listener *l, struct config_route *routes)
+/* Returns whether a path of the listener ends with a star. */
+static bool find_stars(struct resolution *x)
 {
-	struct resolution x = {.reader = r,
-		.list = list,
-		.listener = l,
-		.routes = routes,
-		.stars = arena_array(r->scratch, l->n_routes, sizeof(struct star))};
 	bool has_stars = false;
 
-	for (size_t i = 0; i < l->n_routes; i++) {
-		x.stars[i].path = path_without_star(r, config_element(list, i), &routes[i]);
-		x.stars[i].literal.reason = routes[i].exact ? STAR_IS_EXACT : STAR_IS_WILDCARD;
-		has_stars |= x.stars[i].path != NULL;
-		config_warn_other_stars(r, config_element(list, i), x.stars[i].path != NULL);
+	x->stars = arena_array(x->reader->scratch, x->listener->n_routes, sizeof(struct star));
+	for (size_t i = 0; i < x->listener->n_routes; i++) {
+		const config_setting_t *s = config_element(x->list, i);
+
+		x->stars[i].path = path_without_star(x->reader, s, &x->routes[i]);
+		x->stars[i].literal.reason = x->routes[i].exact ? STAR_IS_EXACT : STAR_IS_WILDCARD;
+		has_stars |= x->stars[i].path != NULL;
+		config_warn_other_stars(x->reader, s, x->stars[i].path != NULL);
+	}
+	return has_stars;
+}
+
+static void resolve(struct resolution *x)
+{
+	/* A star that turns literal changes what other entries inherit, and which routes they compete with. */
+	do
+		x->now = try_out(x, true);
+	while (rule_out(x, find_conflict) || rule_out(x, find_new_error));
+	for (size_t i = 0; i < x->listener->n_routes; i++)
+		apply(x, i);
+}
+
+void config_resolve_stars(
+	struct config_reader *r, const struct config_listener_draft *drafts, size_t n)
+{
+	struct resolution *all = arena_array(r->scratch, n, sizeof(*all));
+	struct file file = {all, n, NULL};
+	bool has_stars = false;
+
+	for (size_t i = 0; i < n; i++) {
+		all[i] = (struct resolution){.reader = r,
+			.file = &file,
+			.list = drafts[i].list,
+			.listener = drafts[i].listener,
+			.routes = drafts[i].routes};
+		has_stars |= find_stars(&all[i]);
 	}
 	if (!has_stars)
 		return;
-	x.has_containers = sites_is_entrypoint(list, l->name);
-	x.hosts = host_index_new(r->scratch, routes, l->n_routes);
-	x.literal = try_out(&x, false);
-	/* A star that turns literal changes what other entries inherit, and which routes they compete with. */
-	do
-		x.now = try_out(&x, true);
-	while (rule_out(&x, find_conflict) || rule_out(&x, find_new_error));
-	for (size_t i = 0; i < l->n_routes; i++)
-		apply(&x, i);
+	file.servers = server_sets_new(r->config, r->scratch);
+	for (struct resolution *x = all; x < all + n; x++) {
+		x->has_containers = sites_is_entrypoint(x->list, x->listener->name);
+		x->hosts = host_index_new(r->scratch, x->routes, x->listener->n_routes);
+		x->literal = try_out(x, false);
+	}
+	for (size_t i = 0; i < n; i++)
+		resolve(&all[i]);
 }

@@ -10,9 +10,15 @@
 #include "config/config.h"
 #include "config/reader/reader.h"
 
-/* `routes` are the listener's l->n_routes, which were read from `list` without errors. Call this before
- * they inherit from their sites. */
-void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
-	const struct config_listener *l, struct config_route *routes);
+/* An HTTP listener, and its n_routes routes, which were read from `list` without errors. */
+struct config_listener_draft {
+	struct config_listener *listener;
+	const config_setting_t *list;
+	struct config_route *routes;
+};
+
+/* Call this with all HTTP listeners, before their routes inherit from their sites. */
+void config_resolve_stars(
+	struct config_reader *r, const struct config_listener_draft *drafts, size_t n);
 
 #endif

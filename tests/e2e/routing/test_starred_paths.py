@@ -12,6 +12,7 @@ from harness.peers.docker_mock import Docker
 
 ADMIN, API = 'path = "/admin/*"; ', 'path = "/api/*"; '
 WILDCARD = 'host = "*.example.test"; '
+INSIDE = 'match = { client = "100.64.0.0/10"; }; '
 
 
 @pytest.fixture(scope="module")
@@ -71,6 +72,56 @@ def test_a_route_does_not_replace_the_redirect_to_https(lab):
     lab.load("SITE APP PASSWORD", http="routes = " + entries('redirect = { scheme = "https"; };', API + "API"))
     assert "the redirect to HTTPS" in star_warnings(lab)[0]
     assert lab.visit("/api/x", tls=False).status == 301
+
+
+@pytest.mark.parametrize("guarded, https, route, rule", [
+    ("SITE APP PASSWORD", "", 'SITE APP path = "/*";', "login"),
+    ("SITE APP PASSWORD", "", "APP " + API, "login"),
+    (WILDCARD + "APP VPN " + API, "", "SITE APP " + API, "allow list"),
+    ("SITE APP " + INSIDE, "", "SITE APP " + API, "match condition"),
+    ("SITE APP", "PASSWORD", "SITE APP " + API, "login"),
+    ("SITE APP", "VPN", "SITE APP " + API, "allow list"),
+    ("SITE APP PASSWORD", "", "SITE API" + paths(API + "APP"), "login"),
+], ids=["whole", "any_host", "starred", "condition", "listener_login", "listener_allow", "entry"])
+def test_a_route_on_another_listener_is_no_way_around_a_rule(lab, guarded, https, route, rule):
+    """With trusted_proxies, the listener has no redirect to HTTPS, which would also keep the star literal."""
+    lab.load(guarded, https=https, http='trusted_proxies = ["192.0.2.1"]; routes = ' + entries(route))
+    warning, = star_warnings(lab)
+    assert f"the {rule} " in warning
+    assert lab.visit("/api/x", tls=False).seen.get("application") != "APP"
+
+
+@pytest.mark.parametrize("sites", [
+    ["SITE APP " + INSIDE, "SITE APP " + ADMIN],
+    ["SITE API" + paths('path = "/admin"; APP ' + INSIDE, ADMIN + "APP")],
+], ids=["site", "entry"])
+def test_a_route_is_no_way_around_a_condition(lab, sites):
+    lab.load(*sites)
+    warning, = star_warnings(lab)
+    assert re.fullmatch(r', because the route lacks the match condition of the route at line \d; if that is intended, '
+                        'write path = "/admin"', warning)
+    assert lab.visit("/admin/x").seen.get("application") != "APP"
+
+
+@pytest.mark.parametrize("sites, result", [
+    (["SITE APP" + paths(API + "API", 'path = "/api/admin"; API PASSWORD')], "API"),
+    (["SITE APP" + paths(API + "API", 'match = { path_regex = "[.]env$"; }; BLOCK')], "API"),
+    (["SITE APP PASSWORD" + paths(API + "API")], "API"),
+    (["SITE APP " + INSIDE + paths(API + "API")], "API"),
+    (["SITE APP" + paths(API + 'redirect = { path = "/"; };')], 301),
+    (["SITE APP " + INSIDE, "SITE API PASSWORD " + API], "API"),
+    (["SITE APP " + INSIDE, "SITE API VPN " + API], "API"),
+], ids=["entry", "block", "password", "condition", "redirect", "own_password", "own_list"])
+def test_ordinary_routes_ignore_the_rules_of_other_routes(lab, sites, result):
+    lab.load(*sites, http="routes = " + entries("LOGIN PASSWORD"))
+    response = lab.visit("/api/x", BOB, INSIDER)
+    assert star_warnings(lab) == [] and response.seen.get("application", response.status) == result
+
+
+def test_rules_for_other_hosts_and_paths_do_not_count(lab):
+    lab.load("SITE API " + API, 'SITE API PASSWORD path = "/admin";', 'host = "b.example.test"; API PASSWORD',
+             http="VPN routes = " + entries("respond = { status = 404; };"))
+    assert star_warnings(lab) == [] and lab.statuses("/api/x") == [200]
 
 
 def test_many_stars_load_about_as_fast_as_other_paths(lab):

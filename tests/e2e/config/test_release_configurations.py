@@ -22,6 +22,9 @@ REWORDED = [("per 60000 ms", "per 1m"), (r"per (\d+)000 ms", r"per \1s"),
             ("200 while a server is up of each of (.*); else 503",
              r"200 if each of these backends has a server up: \1; otherwise 503")]
 
+# The examples of redirect.path and redirect.status are completed to a route for every path, which really loops.
+LOOP = re.compile(r"redirect = {\n(status = 302; )?path = ")
+
 
 def result_of(program, file, query, commit):
     result = examples.run(program, file, "--explain", query)
@@ -61,7 +64,7 @@ def test_explain_prints_the_same(commit, source, part, tmp_path):
             text = file.read_text(errors="replace")
             check = examples.run(AEGISLB, file, "-c")
             assert check.returncode == 0 or examples.run(tree / "aegislb", file, "-c").returncode, text + check.stderr
-            if commit == release.LATEST and source != "corpus" and warned_keys(check):
+            if commit == release.LATEST and source != "corpus" and warned_keys(check) and not LOOP.search(text):
                 before = examples.run(tree / "aegislb", file, "-c")
                 assert warned_keys(check) <= warned_keys(before), text + check.stderr
             for query in examples.queries(text):

@@ -43,6 +43,7 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 	{"routes", " backup fallback ", "backends.servers.backup", NULL},
 	{"routes", " status code ", ROUTE "respond.status", NULL},
 	{"routes", " minversion ", "listeners.tls.min_version", NULL},
+	{"routes", " log ", "log.access", "all sites share that file"},
 	{"routes", " alpn ", "listeners.tls.alpn", NULL},
 	{"routes", " maintenance ", NULL, "remove it, and run `aegisctl maint HOST` instead"},
 	{"routes", " certificates ", CERTIFICATES, NULL},
@@ -58,7 +59,7 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 	{"routes", " phpfastcgi fastcgipass fastcgi ", NULL, "aegislb has no FastCGI" NO_FILES},
 
 	/* Other groups */
-	{"", " frontend frontends entrypoints listen ", "listeners", NULL},
+	{"", " frontend frontends entrypoints listen tcp stream layer4 ", "listeners", NULL},
 	{"", " upstream upstreams services ", "backends", NULL},
 	{"", " server routers hosts domains http vhosts ", "sites", NULL},
 	{"", " tls ", "listeners.tls.min_version",
@@ -89,7 +90,8 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 	{"auth", " username password ", ROUTE "auth.entries",
 		"`htpasswd -nB NAME` prints an entry"},
 	{"auth", " url address copyheaders ", ROUTE "forward_auth", "\"auth\" is for passwords"},
-	{"match", " useragent referer headers ", ROUTE "match.header", NULL},
+	{"match", " useragent referer headers ", ROUTE "match.header.regex",
+		"\"value\" in place of \"regex\" compares the whole text"},
 	{"redirect", " to url location target ", ROUTE "redirect", NULL},
 	{"respond", " contenttype ", ROUTE "respond.type", NULL},
 	{"auth", " file htpasswd usersfile ", ROUTE "auth.users", NULL},

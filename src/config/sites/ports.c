@@ -64,6 +64,10 @@ bool config_refuse_url_as_host(struct config_reader *r, const config_setting_t *
 			"found %s; several hosts need a list", config_found(r, s));
 		return true;
 	}
+	if (text_eq(text, "*")) {
+		config_error(r, s, "found \"*\"; to match any host, remove this key");
+		return true;
+	}
 	if (!parse_url(text, &url))
 		return false;
 	host = arena_printf(r->scratch, "host = \"%s%.*s\";",

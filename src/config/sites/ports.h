@@ -6,7 +6,7 @@
 #include "config/reader/reader.h"
 
 /* `s` is an invalid `host` of an HTTP route. Reports it and returns true if it has a scheme, a port, a
- * path or several names. */
+ * path or several names, or if it is "*". */
 bool config_refuse_url_as_host(struct config_reader *r, const config_setting_t *s);
 
 /* The settings `own` and `other` bind the same port. Reports `own` and returns true if it belongs to a

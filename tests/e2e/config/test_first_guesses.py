@@ -167,6 +167,11 @@ def test_a_tcp_listener_on_the_port_of_the_sites_needs_another(check):
     assert error.endswith('use another port. Example: bind = ["*:8443"];')
 
 
+def test_a_star_as_host_leads_to_a_site_without_host(check):
+    [error] = check(file('host = "*";'))
+    assert error.endswith("to match any host, remove this key")
+
+
 def test_a_name_like_no_key_leads_to_the_help(check):
     [error] = check(file("frobnicate = 1;"))
     assert error.endswith("unknown key; no key is similar; `aegisctl help sites` lists all keys with examples")

@@ -142,7 +142,7 @@ static void add_message(struct config_reader *r, enum config_severity severity,
 		note->is_dropped = true;
 		return;
 	}
-	if (severity == CONFIG_ERROR && *count == 0)
+	if (is_error && *count == 0)
 		r->errors->first_error_at = at;
 	if (*count >= CONFIG_MESSAGES_MAX) { /* finding the path takes linear time */
 		++*count;

@@ -174,7 +174,7 @@ def test_a_warning_about_ciphers_ends_with_another_key_type(site, tmp_path):
 def test_a_secret_in_a_warning_is_masked_in_the_list(site):
     lb = plain(site, listeners=listener(route="""headers = { request_set = (
         { name = "X-Api-Key"; value = "0pen5esame0pen5esame"; },
-        { name = "X-Note"; value = "$user 0pen5esame0pen5esame"; } ); };"""))
+        { name = "X-Note"; value = "$remote_addr 0pen5esame0pen5esame"; } ); };"""))
     [warning] = listed(lb)
     assert "sent literally" in warning and "0pen5esame" not in warning
 

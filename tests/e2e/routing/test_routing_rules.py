@@ -180,8 +180,8 @@ def check(tmp_path, routes, listener=""):
 def test_bad_settings_are_reported_with_line_and_cause(tmp_path):
     cases = [
         ('match = { path_regex = "a("; };', "missing closing parenthesis"),
-        ("match = { };", "expected conditions"),
-        ("match = { any = (); };", "expected conditions"),
+        ("match = { };", "expected a group of conditions"),
+        ("match = { any = (); };", "expected a group of conditions"),
         ('match = { methd = "GET"; };', '"method"'),
         ('match = { method = "GET|PUT"; };', "or a list"),
         ('match = { host = "a.*.b"; };', "expected a host name"),

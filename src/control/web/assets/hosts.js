@@ -29,7 +29,7 @@ const recentSum = failures => failures.reduce((sum, failure) => sum + failure.re
 
 export const outcome = ({status, key}, n) => /^cors\./.test(key) ? `${plural(n, "CORS preflight")} refused`
     : status >= 400 ? `${plural(n, "request")} got ${status}`
-    : status >= 200 ? `${plural(n, "response")} broke off` : `${plural(n, "connection")} failed`;
+        : status >= 200 ? `${plural(n, "response")} broke off` : `${plural(n, "connection")} failed`;
 
 // Names the status only if all of the failures have the same.
 export const failureSummary = failures => failures.every(({status}) => status === failures[0].status)

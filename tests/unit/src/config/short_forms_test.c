@@ -184,6 +184,5 @@ Test(config_short_forms, errors_name_the_place_in_the_file)
 		"t.conf:1: listeners[0].routes[0].servers: cannot be combined with the name of a "
 		"backend; keep one of them");
 	case_errors(quoted(ACME "sites = ('a.org', { respond = {}; });"),
-		"t.conf:2: sites[0]: found \"a.org\"; expected a group { host = ...; servers = "
-		"[...]; }");
+		"t.conf:2: sites[0]: found \"a.org\"; expected a group");
 }

@@ -193,7 +193,8 @@ bool rival_is_duplicate(const struct config_route *a, const struct config_route 
 	bool is_one_site = config_route_site(a) == config_route_site(b);
 
 	if (n != length_without_slash(b->path) ||
-		(is_one_site ? strncasecmp(a->path, b->path, n) : strncmp(a->path, b->path, n)) ||
+		(is_one_site ? strncasecmp(a->path, b->path, n) != 0
+			     : strncmp(a->path, b->path, n) != 0) ||
 		config_route_reach(a) != config_route_reach(b) || !a->match != !b->match ||
 		(a->match && !text_eq(a->selector, b->selector)))
 		return false;

@@ -17,15 +17,14 @@ static const char *link_end(const char *p)
 }
 
 /* A link within the reference needs no page, because `aegisctl help` has its key. */
-static const char *add_link(struct textbuf *out, const char *p)
+static void add_link(struct textbuf *out, const char *p, const char *end)
 {
-	const char *target = strstr(p, "](") + 2, *end = link_end(p);
+	const char *target = strstr(p, "](") + 2;
 
 	textbuf_span(out, span_of(p + 1, (size_t)(target - 2 - (p + 1))));
 	if (target[0] != '#')
 		textbuf_fmt(out, " (%s%.*s)", text_starts(target, "http") ? "" : "doc/",
 			(int)(end - target), target);
-	return end;
 }
 
 /* The lines of a paragraph are joined, so that the terminal's width decides where they break. */
@@ -40,11 +39,14 @@ static void convert(const char *markdown, struct textbuf *out)
 	bool in_block = false;
 
 	for (const char *p = markdown; *p; p++) {
+		const char *end = in_block ? NULL : link_end(p);
+
 		if (text_starts(p, "```")) {
 			in_block = !in_block;
 			p += strcspn(p, "\n") - !strchr(p, '\n');
-		} else if (!in_block && link_end(p)) {
-			p = add_link(out, p);
+		} else if (end) {
+			add_link(out, p, end);
+			p = end;
 		} else if (!in_block && *p == '\n' && continues_paragraph(markdown, p)) {
 			textbuf_char(out, ' ');
 			p += strspn(p + 1, " ");

@@ -79,7 +79,9 @@ static struct failure_clue line_of(
 	}
 	wire_put_text(&w, missing);
 	wire_put_text(&w, "];");
-	return w.failed ? (struct failure_clue){0} : clue;
+	if (w.failed)
+		return (struct failure_clue){0};
+	return clue;
 }
 
 /* Tests whether the route's own header edits decide what the browser sees. */

@@ -6,7 +6,7 @@ export LC_ALL=C
 
 # The C preprocessor splits each row's arguments. awk only puts the row on one line, and finds its optional members.
 # shellcheck disable=SC2016 # an awk program
-rows=$(grep -rl --include='*.c' '^PROBLEM_KIND(' . | xargs awk '
+rows=$(find . -name '*.c' -exec awk '
 	/^PROBLEM_KIND\(/, /\);$/ { row = row $0 }
 	row != "" && /\);$/ {
 		sub(/^PROBLEM_KIND\([ \t]*/, "", row)
@@ -15,7 +15,7 @@ rows=$(grep -rl --include='*.c' '^PROBLEM_KIND(' . | xargs awk '
 		alert = match(row, /\.alert = "[a-z_0-9]+"/) ? substr(row, RSTART + 9, RLENGTH - 9) : "0"
 		print "{ROW(" row "), " (alert == "\"" name "\"" ? "0" : alert) ", " (row ~ /\.is_cause = true/) "},"
 		row = ""
-	}')
+	}' {} +)
 
 cat <<END
 /* Generated from the PROBLEM_KIND rows in src. Do not edit. */

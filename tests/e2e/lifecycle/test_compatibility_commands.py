@@ -148,7 +148,7 @@ CORRECTED = {release.THIRD: {
 }, release.FOURTH: {
     "": r"non_tls_backend takes such clients",  # in any command; this advice did not say whom it admits
 }, release.FIFTH: {
-    "": r"fix: use https://",  # a guess is now a "possible remedy"
+    "": r"use https://",  # a guess is now a "possible remedy"
 }, release.SIXTH: {
     "": r"use https:// for this port",
 }, release.SEVENTH: {

@@ -94,7 +94,7 @@ def run_history(folder, seed, names, keys):
                     break
         finally:
             print(f"seed {seed}:", *steps, text_of(generator.tree), sep="\n")
-        assert not generator.pending, "no configuration with these edits has loaded"
+        assert not generator.pending, f"no configuration with these edits has loaded: {generator.pending}"
         assert comparison.served >= 5 * steps.count("compare"), "too few probes have reached a server"
 
 

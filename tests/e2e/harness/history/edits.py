@@ -185,6 +185,10 @@ class Editor:
             for child in value if isinstance(value, list) else [value]:
                 if isinstance(child, dict) and key != f"{ROUTE}.paths":
                     self.complete(group, child)
+            if key == "alerts.targets":
+                for target in value:
+                    if target.get("type") == "discord":  # an earlier type may have left its token behind
+                        target.pop("token_file", None)
             if name == "key":
                 holder["certificate"] = value.replace(".key", ".pem")
             elif name == "store" and value == "redis":

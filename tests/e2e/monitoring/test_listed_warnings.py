@@ -104,10 +104,11 @@ def test_no_alert_fires(site):
 
 
 def test_the_list_survives_discovery_and_a_hot_upgrade(node, tmp_path):  # noqa: F811
-    """A container's weak hash and invalid label are no warnings about the file."""
+    """A container's weak hash and invalid label are no warnings about the file. A label may use its backend."""
     engine = Docker(tmp_path / "docker.sock")
     text = node.conf.read_text().replace("respond =", f'auth = {{ entries = ["ann:{HASH}"]; }}; respond =')
-    node.conf.write_text(text + 'backends = ( { name = "idle"; servers = ["127.0.0.1:9"]; } );')
+    node.conf.write_text(text + 'backends = ( { name = "idle"; servers = ["127.0.0.1:9"]; '
+                                'health = { type = "none"; path = "/"; }; } );')
     node.begin()
     before = node.problems("config_warning")
     assert len(before) == 2, before

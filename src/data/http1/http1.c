@@ -147,6 +147,7 @@ enum http_step http1_head(struct http_conn *c)
 			next = parse_head(c);
 			break;
 		case HTTP_READ_NOTHING:
+			link_expect_more(&c->link);
 			return http_conn_wait(c, false);
 		case HTTP_READ_END:
 			return gone(c, false);

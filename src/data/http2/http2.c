@@ -479,6 +479,17 @@ static void on_rest(struct timer *t)
 		loop_set_timer(loop, t, due);
 }
 
+static void wait_for_events(struct http2 *h2)
+{
+	struct http_conn *c = h2->mux.conn;
+
+	if (h2->mux.n_exchanges == 0)
+		link_expect_more(&c->link);
+	if (!timer_is_set(&h2->rest) && list_is_empty(&h2->mux.all))
+		loop_set_timer(c->loop, &h2->rest, mono_add_ms(loop_now(c->loop), REST_MS));
+	http_conn_wait(c, c->link.blocked);
+}
+
 /* --- struct http_conn_ops: each must unpack the session before using it --- */
 
 static void drive(struct http_conn *c)
@@ -496,10 +507,7 @@ static void drive(struct http_conn *c)
 			return;
 		}
 		if (!moved) {
-			if (!timer_is_set(&h2->rest) && list_is_empty(&h2->mux.all))
-				loop_set_timer(c->loop, &h2->rest,
-					mono_add_ms(loop_now(c->loop), REST_MS));
-			http_conn_wait(c, c->link.blocked);
+			wait_for_events(h2);
 			return;
 		}
 	}

@@ -74,11 +74,15 @@ bool link_secure(
 
 enum link_state link_handshake(struct link *l, enum end_reason *ret_reason)
 {
-	switch (tls_handshake(l->tls, ret_reason)) {
+	enum tls_state state = tls_handshake(l->tls, ret_reason);
+
+	l->acks = tls_has_replied(l->tls) ? LINK_ACKS_REPLIED : LINK_ACKS_DELAYED;
+	switch (state) {
 	case TLS_DONE:
 		return LINK_READY;
 	case TLS_WANTS_READ:
 		l->readable = false;
+		link_expect_more(l);
 		return LINK_WAITS;
 	case TLS_WANTS_WRITE:
 		l->blocked = true;
@@ -137,6 +141,8 @@ ssize_t link_recv(struct link *l, void *buf, size_t n)
 		l->blocked = true;
 	else if (got == -EAGAIN || (is_empty && !l->ended && !l->failed))
 		l->readable = false;
+	if (got > 0 && l->acks == LINK_ACKS_REPLIED)
+		l->acks = LINK_ACKS_DELAYED;
 	return got;
 }
 
@@ -155,6 +161,8 @@ static inline ssize_t send_within(struct link *l, struct span bytes, uint32_t un
 	sent = l->tls ? tls_send(l->tls, bytes) : stream_send(l->watch.fd, bytes.p, bytes.n);
 	if (sent == -EAGAIN || (sent >= 0 && (size_t)sent < bytes.n && !l->tls))
 		l->blocked = true;
+	if (sent > 0)
+		l->acks = LINK_ACKS_REPLIED;
 	if (congestion_is_watched(&l->congestion) && sent > 0)
 		congestion_note_sent(&l->congestion, l->watch.fd, (size_t)sent);
 	return sent;
@@ -207,8 +215,9 @@ unsigned link_unacked(const struct link *l)
 	return stream_unacked(l->watch.fd);
 }
 
-void link_acknowledge(const struct link *l)
+void link_acknowledge(struct link *l)
 {
+	l->acks = LINK_ACKS_PROMPT;
 	stream_quickack(l->watch.fd);
 }
 

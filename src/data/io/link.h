@@ -16,6 +16,14 @@ struct tls_listener;
 struct tls_target;
 struct loop;
 
+/* What the kernel does about the peer's data. After we have sent something, it expects a dialogue, and delays
+ * each ACK by 40 ms in the hope of a reply. */
+enum link_acks {
+	LINK_ACKS_PROMPT,  /* a new connection, or one that was told to acknowledge at once */
+	LINK_ACKS_REPLIED, /* we have sent last */
+	LINK_ACKS_DELAYED, /* data has arrived since */
+};
+
 struct link {
 	struct watch watch; /* the descriptor is -1 when closed */
 	struct tls *tls;    /* NULL: plain */
@@ -29,6 +37,7 @@ struct link {
 	bool awaits_socket : 1;	      /* the descriptor is a placeholder; see sandbox/broker.h */
 	bool watches_placeholder : 1; /* events are not those of the socket yet */
 	bool limits_unread : 1;
+	uint8_t acks : 2; /* enum link_acks */
 	struct congestion congestion;
 	uint32_t sent_bytes; /* counted until the unsent data is limited */
 };
@@ -99,7 +108,15 @@ bool link_has_unread(const struct link *l);
 unsigned link_unacked(const struct link *l);
 
 /* Sends a pending TCP acknowledgement at once. */
-void link_acknowledge(const struct link *l);
+void link_acknowledge(struct link *l);
+
+/* Call it before waiting for more from a client that gets no reply yet. With Nagle's algorithm, the client holds
+ * that back until its last bytes are acknowledged. */
+static inline void link_expect_more(struct link *l)
+{
+	if (l->acks == LINK_ACKS_DELAYED)
+		link_acknowledge(l);
+}
 
 /* Shuts down the sending side. */
 void link_end(struct link *l);

@@ -30,6 +30,7 @@ static int read_socket(struct tls *t, void *buf, int size)
 
 	t->drained = got == -EAGAIN || (got > 0 && got < size && !t->is_ending);
 	t->error = got < 0 ? (int)-got : 0;
+	t->has_replied &= got <= 0;
 	return got < 0 ? -1 : (int)got;
 }
 
@@ -98,12 +99,14 @@ static bool is_plain_http(const struct tls *t)
 	return t->begins >= ' ' && t->begins <= '~';
 }
 
-/* Tests whether a TLS 1.3 session ticket is being written. The client does not wait for it, so it
- * can share a segment with the response. */
-static bool is_ticket(const struct tls *t)
+/* Tests for a TLS 1.3 session ticket that can share a segment with the response, or with HTTP/2's SETTINGS.
+ * A client that has sent no request yet may be waiting for the ticket, as wget does. */
+static bool is_followed_ticket(const struct tls *t)
 {
-	return !t->is_ready && SSL_get_state(t->ssl) == TLS_ST_SW_SESSION_TICKET &&
-	       SSL_version(t->ssl) == TLS1_3_VERSION;
+	if (t->is_ready || SSL_get_state(t->ssl) != TLS_ST_SW_SESSION_TICKET ||
+		SSL_version(t->ssl) != TLS1_3_VERSION)
+		return false;
+	return t->first || SSL_has_pending(t->ssl) || span_eq(tls_alpn(t), span_str("h2"));
 }
 
 /* Tests whether application data may follow our Finished message at once. After a full TLS 1.2
@@ -117,8 +120,8 @@ static bool is_last_client_flight(const struct tls *t)
 static int on_bio_write(BIO *bio, const char *buf, int size)
 {
 	struct tls *t = BIO_get_data(bio);
-	bool is_first =
-		t->has_more || is_ticket(t) || (t->corks_finished && is_last_client_flight(t));
+	bool is_first = t->has_more || is_followed_ticket(t) ||
+			(t->corks_finished && is_last_client_flight(t));
 	ssize_t sent;
 
 	BIO_clear_retry_flags(bio);
@@ -127,6 +130,7 @@ static int on_bio_write(BIO *bio, const char *buf, int size)
 	sent = is_first ? stream_send_first(t->fd, buf, (size_t)size)
 			: stream_send(t->fd, buf, (size_t)size);
 	t->error = sent < 0 ? (int)-sent : 0;
+	t->has_replied = !is_first;
 	if (sent == -EAGAIN)
 		BIO_set_retry_write(bio);
 	return sent < 0 ? -1 : (int)sent;
@@ -426,6 +430,11 @@ enum tls_state tls_handshake(struct tls *t, enum end_reason *ret_reason)
 	*ret_reason = cause_of(t, error);
 	ERR_clear_error();
 	return TLS_FAILED;
+}
+
+bool tls_has_replied(const struct tls *t)
+{
+	return t->has_replied;
 }
 
 /* --- reading and writing --- */

@@ -52,6 +52,9 @@ enum tls_state { TLS_DONE, TLS_WANTS_READ, TLS_WANTS_WRITE, TLS_FAILED };
 /* Continues the handshake. On failure, sends an alert if one applies and sets *ret_reason. */
 enum tls_state tls_handshake(struct tls *t, enum end_reason *ret_reason);
 
+/* Tests whether something has been sent since the last data arrived, which acknowledges that data. */
+bool tls_has_replied(const struct tls *t);
+
 /* Records that the socket is readable. `end` means that a FIN or reset follows the data. */
 void tls_readable(struct tls *t, bool end);
 

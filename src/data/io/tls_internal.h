@@ -22,6 +22,7 @@ struct tls {
 	bool is_ready;	     /* the handshake is done */
 	bool is_broken;	     /* an error occurred after the handshake */
 	bool is_ending;	     /* a FIN or reset is pending, which only a read reports */
+	bool has_replied;    /* see tls_has_replied() */
 	bool has_more;	     /* another record follows at once */
 	bool write_pending;  /* OpenSSL holds a record that the next tls_send() must finish */
 	bool peer_rekeys;    /* the peer has requested a TLS 1.3 key update */

@@ -11,7 +11,7 @@ enum { STEPS_PER_ITERATION = 32 }; /* relay steps of one exchange before others 
  * rest until then, and a delayed ACK would take 40 ms. */
 static void acknowledge(struct http_exchange *x)
 {
-	const struct http_upstream *u = x->proxy->upstream;
+	struct http_upstream *u = x->proxy->upstream;
 	bool has_part = u->in || (x->status != 0 && !x->response_body.done);
 	bool continues = x->out && (u->in || u->link.readable); /* once x->out is sent */
 
@@ -27,6 +27,8 @@ static enum http_relay_state wait_for_edges(struct http_exchange *x)
 
 	if (!x->proxy->upstream->is_stream)
 		acknowledge(x);
+	if (!x->request_body.done && x->status == 0)
+		link_expect_more(&x->conn->link);
 	if (!x->protocol->watch(x))
 		return HTTP_RELAY_NO_MEMORY;
 	if (!x->proxy->upstream->is_stream &&

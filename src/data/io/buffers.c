@@ -18,6 +18,9 @@ enum { UNIT = 4096, SLAB_BUFFERS = 32, SPARSE_CLASS = BUFFERS_CLASSES - 1 };
 static const size_t sizes[BUFFERS_CLASSES] = {1024, UNIT, 5 * UNIT, 9 * UNIT, 17 * UNIT,
 	BUFFERS_LARGEST, [SPARSE_CLASS] = BUFFERS_SPARSE};
 
+/* The free buffers of each class that keep their pages. A page load with 30 files needs about these. */
+static const unsigned kept[BUFFERS_CLASSES] = {8, 32, 31, 7, [SPARSE_CLASS] = 32};
+
 static unsigned class_of(size_t size)
 {
 	for (unsigned i = 0; i < SPARSE_CLASS; i++)
@@ -201,9 +204,11 @@ static void trim_shared_pages(struct buffers_class *c, size_t stride)
 	free(idle);
 }
 
-/* Releases the pages of idle buffers. The bottom of the stack has been unused longest. */
-static void trim_class(struct buffers_class *c, size_t stride)
+/* Releases the pages of idle buffers, except for `n_kept`. The bottom of the stack has been unused
+ * longest. */
+static void trim_class(struct buffers_class *c, size_t stride, unsigned n_kept)
 {
+	c->n_idle = MIN(c->n_idle, c->n_free - MIN(c->n_free, n_kept));
 	if (stride % (size_t)getpagesize() == 0)
 		for (; c->n_cold < c->n_idle; c->n_cold++)
 			madvise(c->free[c->n_cold], stride, MADV_DONTNEED);
@@ -215,7 +220,23 @@ static void trim_class(struct buffers_class *c, size_t stride)
 void buffers_trim(struct buffers *b)
 {
 	for (unsigned i = 0; i < BUFFERS_CLASSES; i++)
-		trim_class(&b->classes[i], stride_of(i));
+		trim_class(&b->classes[i], stride_of(i), kept[i]);
+}
+
+void buffers_trim_all(struct buffers *b)
+{
+	for (unsigned i = 0; i < BUFFERS_CLASSES; i++) {
+		b->classes[i].n_idle = b->classes[i].n_free;
+		trim_class(&b->classes[i], stride_of(i), 0);
+	}
+}
+
+bool buffers_are_warm(const struct buffers *b)
+{
+	for (unsigned i = 0; i < BUFFERS_CLASSES; i++)
+		if (b->classes[i].n_cold + kept[i] < b->classes[i].n_free)
+			return true;
+	return false;
 }
 
 void buffers_release(struct buffers *b)

@@ -40,17 +40,15 @@ void buffers_put_sparse(struct buffers *b, void *buffer);
 /* Returns the size that buffers_get() would allocate. */
 size_t buffers_size(size_t size);
 
-/* Returns to the system the pages that were unused since the previous call. */
+/* Returns to the system the pages that were unused since the previous call. Less than 2 MB stay,
+ * so that a page load after a pause takes no page faults. */
 void buffers_trim(struct buffers *b);
 
-/* Tests whether any free buffer still keeps pages resident. */
-static inline bool buffers_are_warm(const struct buffers *b)
-{
-	for (unsigned i = 0; i < BUFFERS_CLASSES; i++)
-		if (b->classes[i].n_cold < b->classes[i].n_free)
-			return true;
-	return false;
-}
+/* Returns the pages of all free buffers, for when memory is short. */
+void buffers_trim_all(struct buffers *b);
+
+/* Tests whether further calls of buffers_trim() would return pages. */
+bool buffers_are_warm(const struct buffers *b);
 
 /* Unmaps the pool. Every buffer must have been returned. */
 void buffers_release(struct buffers *b);

@@ -216,9 +216,7 @@ static size_t end_holders(struct worker *w)
 static void release_unused(struct worker *w)
 {
 	frontend_trim(w->http);
-	/* A trim releases only the buffers that have been free since the previous trim. */
-	buffers_trim(&w->loop.buffers);
-	buffers_trim(&w->loop.buffers);
+	buffers_trim_all(&w->loop.buffers);
 	memory_limit_trim(&w->loop.load->memory);
 	memory_watch_measure(&w->loop);
 }

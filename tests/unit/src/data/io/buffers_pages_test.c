@@ -101,12 +101,6 @@ static void expect_returned(const struct held *all)
 			all->size, simulated);
 }
 
-static void trim_all(void)
-{
-	buffers_trim(&pool);
-	buffers_trim(&pool);
-}
-
 static void for_each_page_size(void (*check)(size_t wanted), size_t largest)
 {
 	for (simulated = real_page(); simulated <= 65536; simulated *= 4)
@@ -128,7 +122,7 @@ static void check_burst(size_t wanted)
 	for (size_t first = 0; first < 3; first++) {
 		for (size_t i = first; i < BUFFERS; i += 3)
 			put(all[i]);
-		trim_all();
+		buffers_trim_all(&pool);
 	}
 	expect_returned(all);
 	cr_expect_not(buffers_are_warm(&pool));
@@ -137,6 +131,44 @@ static void check_burst(size_t wanted)
 Test(buffers_pages, memory_is_returned_after_a_burst)
 {
 	for_each_page_size(check_burst, BUFFERS_LARGEST);
+}
+
+static void burst(size_t wanted, struct held *all, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		all[i] = get(wanted, 1);
+	for (size_t i = 0; i < n; i++)
+		put(all[i]);
+	buffers_trim(&pool);
+	buffers_trim(&pool);
+	cr_expect_not(buffers_are_warm(&pool));
+}
+
+Test(buffers_pages, at_most_2_mb_stay_after_a_burst, .disabled = ASAN_ENABLED)
+{
+	struct held all[BUFFERS];
+	size_t resident = 0;
+
+	for (size_t wanted = 0; wanted <= BUFFERS_LARGEST;
+		wanted = wanted ? buffers_size(wanted) + 1 : 1) {
+		burst(wanted, all, BUFFERS);
+		for (const struct held *h = all; h < all + BUFFERS; h++)
+			resident += is_resident(h->p) ? h->size : 0;
+	}
+	cr_expect_lt(resident, 2000000);
+}
+
+Test(buffers_pages, page_loads_with_pauses_discard_nothing, .disabled = ASAN_ENABLED)
+{
+	enum { FILES = 30 };
+	struct held all[FILES];
+
+	for (unsigned round = 0; round < ROUNDS; round++) {
+		burst(0, all, FILES);	  /* exchanges */
+		burst(2000, all, FILES);  /* requests */
+		burst(16384, all, FILES); /* responses */
+	}
+	cr_expect_eq(discards, 0);
 }
 
 static void check_random_use(size_t wanted)
@@ -162,7 +194,7 @@ static void check_random_use(size_t wanted)
 	for (size_t i = 0; i < BUFFERS; i++)
 		if (!is_free[i])
 			put(all[i]);
-	trim_all();
+	buffers_trim_all(&pool);
 	expect_returned(all);
 }
 

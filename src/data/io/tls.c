@@ -15,11 +15,15 @@
 #include <openssl/bio.h>
 #include <openssl/err.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
 	TLS_SPARES_MAX = 32, /* reusable SSL objects per worker, about 6 KiB each */
 	HANDSHAKE_READ = 4096,
 	RECORDS_MAX = 32, /* consecutive TLS records without data */
+	/* The data that fits one segment, and the initial window of ten, at IPv6's smallest MTU. */
+	FIRST_SEGMENT = 1100,
+	FIRST_WINDOW = 11000,
 };
 
 /* --- the BIO, through which OpenSSL uses the socket --- */
@@ -521,19 +525,35 @@ static ssize_t send_error(struct tls *t, int result)
 	return error < 0 ? error : -EPIPE;
 }
 
+/* Returns how many of `n` bytes go into the next record. A client can use no part of a record before it
+ * has all of it, and a full one exceeds TCP's initial window, which would cost a round trip. */
+static size_t record_size(const struct tls *t, size_t n)
+{
+	/* OpenSSL must get at least as many bytes again for a record that it holds. */
+	if (t->first_sent >= FIRST_WINDOW || t->is_client || t->write_pending)
+		return MIN(n, SSL3_RT_MAX_PLAIN_LENGTH);
+	if (t->first_sent + n <= FIRST_WINDOW)
+		return n;
+	return (size_t)(t->first_sent < FIRST_SEGMENT ? FIRST_SEGMENT : FIRST_WINDOW) -
+	       t->first_sent;
+}
+
 ssize_t tls_send(struct tls *t, struct span bytes)
 {
-	size_t sent;
+	size_t size = record_size(t, bytes.n), sent;
 	int result;
 
 	load_certificates(t);
 	/* Each call writes one record (SSL_MODE_ENABLE_PARTIAL_WRITE); the caller sends the
 	 * rest. */
-	t->has_more = bytes.n > SSL3_RT_MAX_PLAIN_LENGTH;
-	result = SSL_write_ex(t->ssl, bytes.p, bytes.n, &sent);
+	t->has_more = bytes.n > size;
+	result = SSL_write_ex(t->ssl, bytes.p, size, &sent);
 	t->has_more = false;
 	t->write_pending = result != 1;
-	return result == 1 ? (ssize_t)sent : send_error(t, result);
+	if (result != 1)
+		return send_error(t, result);
+	t->first_sent = (uint16_t)MIN(t->first_sent + sent, FIRST_WINDOW);
+	return (ssize_t)sent;
 }
 
 void tls_end(struct tls *t)

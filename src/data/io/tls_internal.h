@@ -14,9 +14,10 @@ struct tls {
 	uint16_t listener; /* listener slot */
 	pin_t pin;	   /* the newest generation in which the listener has TLS */
 	int fd;
-	int error;	  /* errno of the last socket call; 0: success */
-	unsigned records; /* records seen by the current read */
-	uint8_t begins;	  /* the first byte received; 0: none yet */
+	int error;	     /* errno of the last socket call; 0: success */
+	unsigned records;    /* records seen by the current read */
+	uint8_t begins;	     /* the first byte received; 0: none yet */
+	uint16_t first_sent; /* bytes of data, counted until they fill the initial window */
 	/* The last read was short, and no poll event came since (doc/internals/decisions/005). */
 	bool drained;
 	bool is_ready;	     /* the handshake is done */

@@ -228,6 +228,8 @@ static void sample(struct http_exchange *x, uint8_t *slot, struct span response)
 	http_sample(x, slot, sent, response);
 }
 
+static enum http_relay_state read_filtered(struct http_exchange *x);
+
 /* Handles the complete response head in x->head. */
 static enum http_relay_state take_head(struct http_exchange *x)
 {
@@ -284,7 +286,10 @@ static enum http_relay_state take_head(struct http_exchange *x)
 		begin_tunnel(x);
 		return HTTP_RELAY_WAIT;
 	}
-	return x->body_filter ? HTTP_RELAY_WAIT : move_reply(x);
+	if (!x->body_filter)
+		return move_reply(x);
+	/* A short response then takes one send, and frees its encoder for the next. */
+	return u->in ? read_filtered(x) : HTTP_RELAY_WAIT;
 }
 
 static enum http_relay_state no_more_head(struct http_exchange *x, ssize_t n)

@@ -49,6 +49,10 @@ bench-mirror: all tests/bench/load tests/bench/sink
 bench-distance: all tests/bench/line
 	$(PYTHON3) -B $(srcdir)/tests/bench/distance.py --aegislb '$(abs_builddir)/aegislb' \
 		--programs '$(abs_builddir)/tests/bench' $(BENCH)
+# Single page loads with pauses, beside HAProxy, nginx and Caddy
+bench-page-load: all tests/bench/line
+	$(PYTHON3) -B $(srcdir)/tests/bench/page_load.py --aegislb '$(abs_builddir)/aegislb' \
+		--programs '$(abs_builddir)/tests/bench' $(BENCH)
 # Downloads through two tiers, mirrored and on sockets
 bench-mirror-speed: all tests/bench/line
 	$(PYTHON3) -B $(srcdir)/tests/bench/mirror_speed.py --aegislb '$(abs_builddir)/aegislb' \
@@ -65,12 +69,13 @@ bench-sites: all
 # Lookups in long `allow` and `deny` lists
 bench-networks: tests/bench/networks
 	tests/bench/networks
-.PHONY: bench bench-networks bench-sites bench-report bench-quick bench-instructions bench-cluster bench-mirror bench-mirror-speed bench-distance bench-half-broken bench-restart
+.PHONY: bench bench-networks bench-sites bench-report bench-quick bench-instructions bench-cluster bench-mirror bench-mirror-speed bench-distance bench-page-load bench-half-broken bench-restart
 
 EXTRA_DIST += tests/bench/README tests/bench/bench.py tests/bench/cluster.py tests/bench/cluster_table.py tests/bench/growth.py tests/bench/measure.py tests/bench/peers.py \
 	tests/bench/features.py tests/bench/instructions.py tests/bench/process.py tests/bench/report.py tests/bench/rivals.py tests/bench/watch.py tests/bench/workloads.py \
 	tests/bench/browser.py tests/bench/http_clients.py tests/bench/http_measure.py tests/bench/idle_clients.py tests/bench/traefik.py \
 	tests/bench/distance.py tests/bench/distance_clients.py tests/bench/distance_site.py \
+	tests/bench/page_load.py tests/bench/page_load_client.py \
 	tests/bench/half_broken.py tests/bench/half_broken_client.py tests/bench/half_broken_configs.py \
 	tests/bench/half_broken_server.py tests/bench/half_broken_site.py tests/bench/many_sites.py tests/bench/sandbox.py \
 	tests/bench/restart.py tests/bench/restart_app.py tests/bench/restart_configs.py \

@@ -82,6 +82,11 @@ const struct cause_advice cause_advice[END_REASONS] = {
 		"give the service more memory, or set limits.memory below what it has"},
 	[END_NO_DESCRIPTORS] = {BLAME_NODE, NULL, "the node ran out of file descriptors",
 		"raise LimitNOFILE= in the service, or lower limits.connections"},
+	[END_KEEPER_BUSY] = {BLAME_NODE, NULL,
+		"the process aegislb-keeper, which connects to UNIX sockets, did not respond in "
+		"time",
+		"give the service more CPU time, and check that aegislb-keeper is not stopped; "
+		"connections over TCP do not need it"},
 
 	/* Routes and access rules */
 	[END_NO_ROUTE] = {BLAME_CLIENT, NULL, "<listener> has no route for the host or the path",

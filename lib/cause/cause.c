@@ -63,6 +63,9 @@ const struct end_reason_text end_reasons[END_REASONS] = {
 	[END_NO_MEMORY] = {"RM", "no_memory", "out of memory", "The node ran out of memory."},
 	[END_NO_DESCRIPTORS] = {"RD", "no_descriptors", "out of descriptors",
 		"The node ran out of file descriptors."},
+	[END_KEEPER_BUSY] = {"RK", "keeper_busy", "the keeper process did not connect in time",
+		"The [keeper](operation.md#the-sandbox), which makes the connections to UNIX "
+		"sockets, did not respond in time. The server is not at fault."},
 	[END_ANSWERED] = {"--", "answered", "answered", "The HTTP response was completed."},
 	[END_REQUEST_TIMEOUT] = {"TQ", "request_timeout", "request timeout",
 		"The client did not complete its request in time."},

@@ -17,6 +17,9 @@ int serve_connect(struct keeper_call *call)
 {
 	if (!policy_has(&call->keeper->policy, NEED_SOCKET, call->request.args[0]))
 		return KEEPER_DENIED;
+	/* After a delay, connections that nobody waits for would fill the server's listen backlog. */
+	if (poll(&(struct pollfd){.fd = call->socket}, 1, 0) > 0)
+		return -ECANCELED;
 	return keeper_pass(call, unix_addr_connect(call->request.args[0]));
 }
 

@@ -49,7 +49,7 @@ void link_note(struct link *l, unsigned edges)
 
 bool link_watch(struct link *l, struct poller *p, bool writes)
 {
-	if (l->watches_placeholder && !l->awaits_socket) {
+	if (link_has_new_socket(l)) {
 		poller_forget(p, &l->watch);
 		l->watches_placeholder = false;
 	}

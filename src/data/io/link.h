@@ -53,6 +53,12 @@ void link_init_outgoing(struct link *l, int fd, const struct addr *to, poller_cb
  * Returns 0, -EAGAIN, or another negative errno. */
 int link_receive_socket(struct link *l);
 
+/* Tests whether the placeholder was replaced since the last link_watch(). */
+static inline bool link_has_new_socket(const struct link *l)
+{
+	return l->watches_placeholder && !l->awaits_socket;
+}
+
 static inline bool link_is_open(const struct link *l)
 {
 	return l->watch.fd >= 0;

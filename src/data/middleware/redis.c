@@ -517,7 +517,8 @@ static void on_timer(struct timer *t)
 	if (!r->is_connected && may_keep_connecting(r))
 		set_timer(r, r->config->redis.timeout_ms * 1000);
 	else if (!r->is_connected)
-		mark_down(r, strerror(ETIMEDOUT));
+		mark_down(r, r->link.awaits_socket ? end_reasons[END_KEEPER_BUSY].text
+						   : strerror(ETIMEDOUT));
 	else if (r->sent != r->answered)
 		check_timeout(r);
 }

@@ -343,6 +343,14 @@ static void close_or_idle(struct http2_upstream *s)
 	}
 }
 
+/* The wait for the keeper must not shorten the server's time for its handshake. */
+static void restart_connect_timeouts(struct http2_upstream *s)
+{
+	list_for_each (it, &s->all)
+		container_of(it, struct http2_upstream_stream, all)->up.exchange->active =
+			loop_now(s->proxy->loop);
+}
+
 static void run(struct http2_upstream *s)
 {
 	bool moved = true;
@@ -354,6 +362,8 @@ static void run(struct http2_upstream *s)
 	}
 	if (!nghttp2_session_want_read(s->session) && !nghttp2_session_want_write(s->session))
 		fail(s, s->closing ? ECONNRESET : EPROTO);
+	if (link_has_new_socket(&s->link))
+		restart_connect_timeouts(s);
 	if (!s->dead && !link_watch(&s->link, s->proxy->loop->poller, s->link.blocked))
 		fail(s, ENOMEM);
 	if (moved || !list_is_empty(&s->ready))

@@ -144,7 +144,7 @@ enum http_proxy_state http_proxy_choose_again(struct http_exchange *x)
 static enum http_proxy_state server_failed(
 	struct http_exchange *x, int error, enum end_reason reason)
 {
-	unsigned status = reason == END_CONNECT_TIMEOUT ? 504 : 502;
+	unsigned status = reason == END_CONNECT_TIMEOUT || reason == END_KEEPER_BUSY ? 504 : 502;
 	bool retries;
 
 	if (x->proxy->to_status_page)
@@ -171,13 +171,13 @@ enum http_proxy_state http_proxy_connect_failed(struct http_exchange *x, int err
 {
 	x->restart.state = tls_is_error(error) ? HTTP_RESTART_TRYING : HTTP_RESTART_REFUSED;
 	x->has_unknown_host = server_name_is_unknown(x, error);
-	if (x->assigned.holds_slot && !x->has_unknown_host)
+	if (x->assigned.holds_slot && !x->has_unknown_host && error != ECOMM)
 		counter_add(
 			&x->conn->loop->counters->servers[x->assigned.server_id].connect_errors, 1);
 	if (server_name_may_cause(x, error))
 		return server_failed(x, 0, dispatch_failure_reason(error));
 	x->proxy->has_failed_connect = true;
-	x->proxy->has_timed_out |= error == ETIMEDOUT;
+	x->proxy->has_timed_out |= error == ETIMEDOUT || error == ECOMM;
 	/* The clients that leave a slow handshake must not take the server down for those that stay. */
 	if (error == ETIMEDOUT && slow_handshake_keeps_others(x))
 		return server_failed(x, 0, END_CONNECT_TIMEOUT);

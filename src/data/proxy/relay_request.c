@@ -178,6 +178,9 @@ enum http_relay_state http_relay_send_unsent(struct http_exchange *x)
 	while (proxy_unsent(x).n > 0 && !link->blocked && !x->proxy->send_broken) {
 		ssize_t n = link_send(link, proxy_unsent(x));
 
+		if (n == -EAGAIN &&
+			link_has_new_socket(link)) /* the handshake's timeout starts now */
+			x->active = loop_now(x->conn->loop);
 		if (n == -EAGAIN)
 			break;
 		if (n < 0)

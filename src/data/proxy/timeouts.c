@@ -104,6 +104,15 @@ static void extend_handshake(struct http_exchange *x)
 	}
 }
 
+static void time_out_connect(struct http_exchange *x)
+{
+	struct http_upstream *u = x->proxy->upstream;
+	const struct link *link = u->is_stream ? http2_upstream_link(u) : &u->link;
+
+	http2_upstream_timed_out(u);
+	http_proxy_connect_failed(x, connector_timeout_error(link->awaits_socket));
+}
+
 static bool time_out(struct http_exchange *x)
 {
 	struct proxy_request *p = x->proxy;
@@ -123,8 +132,7 @@ static bool time_out(struct http_exchange *x)
 	} else if (!p->upstream->connected && slow_handshake_may_extend(x)) {
 		extend_handshake(x);
 	} else if (!p->upstream->connected) {
-		http2_upstream_timed_out(p->upstream);
-		http_proxy_connect_failed(x, ETIMEDOUT);
+		time_out_connect(x);
 	} else if (awaits_response(x)) {
 		http_proxy_give_up(x, 504, END_ANSWER_TIMEOUT, NULL);
 	} else {

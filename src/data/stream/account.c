@@ -121,7 +121,7 @@ static bool found_no_server(enum end_reason reason)
 {
 	return reason == END_NO_SERVER || reason == END_SERVERS_FULL || reason == END_QUEUE_FULL ||
 	       reason == END_CONNECT_FAILED || reason == END_CONNECT_TIMEOUT ||
-	       reason == END_SERVER_TLS;
+	       reason == END_SERVER_TLS || reason == END_KEEPER_BUSY;
 }
 
 static void end_at_server(struct conn *c, enum end_reason reason)

@@ -692,7 +692,7 @@ static void connect_timeout(struct conn *c)
 		!mono_reached(loop_now(loop), due))
 		loop_set_timer(loop, &c->timer, due);
 	else
-		run_steps(c, connect_failed(c, ETIMEDOUT));
+		run_steps(c, connect_failed(c, connector_timeout_error(c->hello->awaits_socket)));
 }
 
 static void on_timer(struct timer *t)

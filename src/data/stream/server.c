@@ -172,6 +172,9 @@ static int receive_socket(struct conn *c)
 	if (server->tls)
 		tls_readable(server->tls, false);
 	c->hello->awaits_socket = false;
+	/* The server gets the whole connect timeout for its handshake. */
+	c->hello->since = loop_now(c->streams->loop);
+	loop_stop_timer(c->streams->loop, &c->timer);
 	return 0;
 }
 
@@ -217,7 +220,10 @@ void upstream_failed(struct conn *c, int error)
 	/* Neither must an ignored SSLRequest, because a client can have one sent to any server. */
 	if (c->hello->awaits_postgres && c->hello->sent > 0)
 		error = ECONNRESET;
-	counter_add(&c->streams->loop->counters->servers[c->assigned.server_id].connect_errors, 1);
+	if (error != ECOMM)
+		counter_add(
+			&c->streams->loop->counters->servers[c->assigned.server_id].connect_errors,
+			1);
 	dispatch_fail(&c->hello->dispatch, error);
 	upstream_leave(c);
 }

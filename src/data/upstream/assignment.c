@@ -20,7 +20,8 @@ void assignment_count_end(const struct assignment *a, struct loop *loop, enum en
 {
 	struct counters_backend *b = &loop->counters->backends[a->backend];
 
-	if (reason == END_CONNECT_FAILED || reason == END_CONNECT_TIMEOUT)
+	if (reason == END_CONNECT_FAILED || reason == END_CONNECT_TIMEOUT ||
+		reason == END_KEEPER_BUSY)
 		counter_add(&b->connect_errors, 1);
 	if (reason == END_NO_SERVER)
 		counter_add(&b->no_server, 1);

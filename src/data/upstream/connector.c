@@ -5,7 +5,6 @@
 #include "net/repair.h"
 #include "net/stream.h"
 #include "sandbox/broker.h"
-#include "sandbox/watchdog.h"
 
 #include <errno.h>
 
@@ -151,8 +150,7 @@ bool connector_recycle(struct connector *connector, struct watch *watch, enum so
 static bool implicates_server(int error)
 {
 	switch (error) {
-	case ETIMEDOUT: /* the keeper connects to UNIX sockets */
-		return !watchdog_is_keeper_stopped();
+	case ETIMEDOUT:
 	case ECONNREFUSED:
 	case EHOSTUNREACH:
 	case ENETUNREACH:

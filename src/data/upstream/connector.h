@@ -9,6 +9,8 @@
 #include "data/upstream/spare_sockets.h"
 #include "tls/client.h"
 
+#include <errno.h>
+
 /* Where and how to connect. Pools keep copies across reloads, but only for endpoint_eq(): the
  * pointers are valid for one loop iteration. */
 struct endpoint {
@@ -94,6 +96,13 @@ struct tls *connector_start_tls(
 
 /* Keeps the socket of a cleanly closed connection. Returns false if the caller must close it. */
 bool connector_recycle(struct connector *connector, struct watch *watch, enum socket_class kind);
+
+/* Returns the errno for a connect whose timeout has expired. While the keeper has not supplied the UNIX
+ * socket, that is ECOMM, a local error. A caller restarts the timeout when the socket arrives. */
+static inline int connector_timeout_error(bool awaits_socket)
+{
+	return awaits_socket ? ECOMM : ETIMEDOUT;
+}
 
 /* Reports a failed connect to passive health checking, if the errno implicates the server. */
 void connector_report_failure(struct connector *connector, uint32_t server, int error);

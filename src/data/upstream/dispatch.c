@@ -2,6 +2,7 @@
 
 #include "base/sparse.h"
 #include "overload/queue_shares.h"
+#include "sandbox/broker.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -236,11 +237,25 @@ void dispatch_dequeue(struct dispatch *d)
 	dequeue(d, d->awaits_restart ? BACKLOG_REFUSED : BACKLOG_ABANDONED);
 }
 
+/* Only the first client of a queue makes attempts, so the others never meet the busy keeper themselves. */
+static bool is_behind_keeper(const struct dispatch *d)
+{
+	const struct snapshot_backend *b =
+		&loop_snapshot(d->dispatcher->loop)->backends[d->assigned->backend];
+
+	for (size_t i = 0; i < b->backups_end; i++)
+		if (b->servers[i].addr.family == AF_UNIX)
+			return broker_is_busy();
+	return false;
+}
+
 enum end_reason dispatch_time_out(struct dispatch *d)
 {
 	dispatch_claim_slot(d);
 	dequeue(d, BACKLOG_TIMED_OUT);
-	return d->lacks_resources ? END_NO_DESCRIPTORS : END_SERVERS_FULL;
+	if (!d->lacks_resources)
+		return is_behind_keeper(d) ? END_KEEPER_BUSY : END_SERVERS_FULL;
+	return d->awaits_keeper ? END_KEEPER_BUSY : END_NO_DESCRIPTORS;
 }
 
 /* Shortens a queue that take_entry() has overfilled. A displaced client makes another attempt, and
@@ -471,6 +486,7 @@ bool dispatch_commit(struct dispatch *d, int error)
 	a->holds_slot = false;
 	a->server_id = UINT32_MAX;
 	d->lacks_resources = true;
+	d->awaits_keeper = error == ECOMM;
 	return false;
 }
 
@@ -518,5 +534,7 @@ enum end_reason dispatch_failure_reason(int error)
 {
 	if (tls_is_error(error))
 		return END_SERVER_TLS;
+	if (error == ECOMM)
+		return END_KEEPER_BUSY;
 	return error == ETIMEDOUT ? END_CONNECT_TIMEOUT : END_CONNECT_FAILED;
 }

@@ -38,7 +38,8 @@ struct dispatch {
 	bool may_select : 1;	  /* resumed from the queue, and has not made its attempt yet */
 	bool waits_for_any : 1;	  /* queued without a preferred server */
 	bool lacks_resources : 1; /* the last attempt found no descriptor or memory */
-	bool has_closed : 1;	  /* dispatch_note_close() was called */
+	bool awaits_keeper : 1; /* with lacks_resources: it found the keeper's queue full instead */
+	bool has_closed : 1;	/* dispatch_note_close() was called */
 	bool awaits_restart : 1;
 };
 

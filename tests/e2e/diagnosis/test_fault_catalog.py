@@ -12,7 +12,8 @@ from harness.labs.endpoints import loopback_namespace
 from harness.labs.mirror_lab import Bed
 
 SOURCE = Path(__file__).parents[3] / "lib/cause/cause.c"
-OWN_TESTS = {"vip_moved", "mirror_stalled", "client_stalled"}  # the last in protection/test_stalled_clients.py
+# The last two are in protection/test_stalled_clients.py and sandbox/test_late_keeper.py.
+OWN_TESTS = {"vip_moved", "mirror_stalled", "client_stalled", "keeper_busy"}
 
 
 @pytest.fixture(scope="module")

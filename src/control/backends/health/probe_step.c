@@ -84,8 +84,10 @@ void probe_refused(struct probe *p, int error)
 	p->result.hint = check_hint_of_error(error);
 	p->result.is_backlog_full = is_path_error && error == EAGAIN;
 	p->error = error;
-	if (is_path_error || status == CHECK_SOCKET || status == CHECK_L4ERROR ||
-		status == CHECK_L4UNREACHABLE)
+	if (error == ECOMM)
+		probe_detail(p, "the keeper process does not respond");
+	else if (is_path_error || status == CHECK_SOCKET || status == CHECK_L4ERROR ||
+		 status == CHECK_L4UNREACHABLE)
 		probe_detail(p, strerror(error));
 }
 

@@ -3,7 +3,7 @@
 #include <stdalign.h>
 
 struct record {
-	const struct http_field *field; /* the received header, for HTTP_EDIT_REWRITE */
+	const struct http_field *field; /* the received header, to rewrite or replace */
 	uint32_t name_len, value_len;
 	enum http_edit_kind kind;
 	uint8_t text[]; /* the name, then the value */
@@ -119,6 +119,12 @@ void http_edits_rewrite(
 	append(e, HTTP_EDIT_REWRITE, field, name, prefix);
 }
 
+void http_edits_replace(
+	struct http_edits *e, const struct http_field *field, struct span name, struct span value)
+{
+	append(e, HTTP_EDIT_REPLACE, field, name, value);
+}
+
 void http_edits_set(struct http_edits *e, struct span name, struct span value)
 {
 	http_edits_remove(e, name);
@@ -175,7 +181,10 @@ bool http_edits_apply(
 
 	for (const struct record *r = first(e); r; r = next(e, r)) {
 		if (r->kind == HTTP_EDIT_REWRITE && r->field == field)
-			*line = (struct http_edited_line){name_of(r), value_of(r), true};
+			*line = (struct http_edited_line){name_of(r), value_of(r), true, false};
+		else if (r->kind == HTTP_EDIT_REPLACE && r->field == field)
+			*line = (struct http_edited_line){
+				name_of(r), value_of(r), line->rewritten, true};
 		else if (is_named(r, line->name))
 			kinds |= r->kind;
 	}

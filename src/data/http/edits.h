@@ -60,6 +60,10 @@ void http_edits_drop_received(struct http_edits *e, struct span name);
 void http_edits_rewrite(
 	struct http_edits *e, const struct http_field *field, struct span name, struct span prefix);
 
+/* Gives a received line another value. It can still be removed or dropped, before or afterwards. */
+void http_edits_replace(
+	struct http_edits *e, const struct http_field *field, struct span name, struct span value);
+
 /* --- for the code that writes messages --- */
 
 enum http_edit_kind {
@@ -69,12 +73,14 @@ enum http_edit_kind {
 	HTTP_EDIT_REQUIRE = 4,
 	HTTP_EDIT_DROP = 8,
 	HTTP_EDIT_REWRITE = 16,
+	HTTP_EDIT_REPLACE = 32,
 };
 
 /* A received header as it will be written. */
 struct http_edited_line {
 	struct span name, prefix;
 	bool rewritten;
+	bool replaced; /* `prefix` is the whole value */
 };
 
 /* Tests whether a received header needs http_edits_apply(). Most do not. */

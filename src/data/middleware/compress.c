@@ -3,6 +3,7 @@
 #include "data/http/middleware.h"
 #include "data/io/loop.h"
 #include "data/middleware/encoder.h"
+#include "data/middleware/etag.h"
 #include "http/bytes.h"
 #include "http/coding.h"
 
@@ -13,6 +14,7 @@ enum {
 	CHUNK_HEAD = 6,
 	CHUNK_TAIL = 2,
 	LAST_CHUNK = 3,
+	ETAG_MAX = 1024, /* a longer tag is only made weak */
 };
 
 _Static_assert(
@@ -22,7 +24,8 @@ struct compression {
 	struct http_body_filter filter;
 	struct http_exchange *x;
 	struct encoder_pool *pool;
-	struct encoder *encoder; /* NULL: not compressing, or finished */
+	struct encoder *encoder;       /* NULL: not compressing, or finished */
+	struct http_buffer *held_tags; /* the client's If-None-Match, if a 304 may need it */
 	uint64_t compressed_in, compressed_out;
 	enum http_encoding encoding;
 	enum encoder_mode mode; /* of the last input */
@@ -49,6 +52,96 @@ static void worker_free(void *shared)
 	encoder_pool_free(shared);
 }
 
+/* --- ETags --- */
+
+static void mark_etag(struct http_response *response, const struct http_field *field)
+{
+	struct span name = http_part(response->head, field->name);
+	struct span value = http_part(response->head, field->value);
+	uint8_t marked[ETAG_MAX + ETAG_GROWTH];
+	size_t n = value.n <= ETAG_MAX ? etag_mark(value, marked) : 0;
+
+	if (n > 0)
+		http_edits_replace(&response->edits, field, name, span_of(marked, n));
+	else if (value.p[0] == '"')
+		http_edits_rewrite(&response->edits, field, name, span_str("W/"));
+}
+
+/* A cache finds the response that a 304 confirms by its ETag, so it gets the form that it has sent. */
+static void confirm_etag(const struct compression *c, struct http_response *response)
+{
+	const struct http_head *h = &c->x->head;
+
+	for (const struct http_field *f = h->fields; f < h->fields + h->n_fields; f++) {
+		struct span name = http_part(response->head, f->name);
+		enum etag_form form;
+
+		if (!http_is(name, "etag"))
+			continue;
+		form = etag_find(
+			http_buffer_held(c->held_tags), http_part(response->head, f->value));
+		if (form == ETAG_MARKED)
+			mark_etag(response, f);
+		else if (form == ETAG_WEAKENED) /* as from release 0.6.0 */
+			http_edits_rewrite(&response->edits, f, name, span_str("W/"));
+	}
+}
+
+static void hold_tags(struct compression *c, struct span list)
+{
+	struct http_edits *edits = &c->x->request_edits;
+
+	if (http_buffer_reserve(edits->pool, &c->held_tags, list.n))
+		http_buffer_put(c->held_tags, list);
+	else
+		edits->failed = true;
+}
+
+/* Gives the server the tags that it has issued. Returns whether the header had a marked one. */
+static bool restore_tags(struct http_edits *edits, const struct http_field *field, struct span head)
+{
+	struct span value = http_part(head, field->value);
+	struct http_buffer *restored = NULL;
+	size_t n;
+
+	if (!http_buffer_reserve(edits->pool, &restored, value.n)) {
+		edits->failed = true;
+		return false;
+	}
+	n = etag_restore(value, restored->bytes);
+	if (n < value.n)
+		http_edits_replace(
+			edits, field, http_part(head, field->name), span_of(restored->bytes, n));
+	http_buffer_drop(edits->pool, &restored);
+	return n < value.n;
+}
+
+static bool is_condition(struct span name)
+{
+	return http_is(name, "if-none-match") || http_is(name, "if-match") ||
+	       http_is(name, "if-range") || http_is(name, "if");
+}
+
+static void restore_conditions(struct compression *c, struct span head)
+{
+	struct http_exchange *x = c->x;
+
+	for (const struct http_field *f = x->head.fields; f < x->head.fields + x->head.n_fields;
+		f++) {
+		struct span name = http_part(head, f->name), value = http_part(head, f->value);
+		bool is_revalidation = http_is(name, "if-none-match");
+
+		if (!is_condition(name) || !etag_may_be_changed(value))
+			continue;
+		if (is_revalidation)
+			hold_tags(c, value);
+		/* The client has a part of the compressed body, which no range of the server continues. */
+		if (restore_tags(&x->request_edits, f, head) && !is_revalidation &&
+			x->request.method == HTTP_GET)
+			http_edits_drop_received(&x->request_edits, span_str("Range"));
+	}
+}
+
 /* --- deciding whether to compress --- */
 
 static enum middleware_result on_request(const struct middleware_call *call)
@@ -57,15 +150,20 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	struct http_coding coding = http_coding_begin();
 	const struct http_head *h = &call->x->head;
 	struct compression *c = call->state;
+	bool may_have_conditions = false;
 
-	for (unsigned i = 0; i < h->n_fields; i++)
-		if (h->fields[i].id == HTTP_ACCEPT_ENCODING)
-			http_coding_read(&coding, http_part(call->head, h->fields[i].value));
+	for (const struct http_field *f = h->fields; f < h->fields + h->n_fields; f++)
+		if (f->id == HTTP_ACCEPT_ENCODING)
+			http_coding_read(&coding, http_part(call->head, f->value));
+		else if ((call->head.p[f->name.at] | 0x20) == 'i')
+			may_have_conditions = true;
 	c->encoding = call->x->request.minor == 1
 			      ? http_coding_choose(&coding, conf->encodings, conf->n_encodings)
 			      : HTTP_ENCODING_IDENTITY;
 	c->x = call->x;
 	c->pool = call->shared;
+	if (may_have_conditions)
+		restore_conditions(c, call->head);
 	return MIDDLEWARE_CONTINUE;
 }
 
@@ -278,7 +376,6 @@ static bool filter_flush(struct http_body_filter *f)
 
 /* --- the response head --- */
 
-/* A strong ETag identifies exact bytes, so compression weakens it (RFC 9110 8.8.1). */
 static void edit_headers(
 	const struct http_head *h, const char *encoding, struct http_response *response)
 {
@@ -287,7 +384,7 @@ static void edit_headers(
 		struct span value = http_part(response->head, h->fields[i].value);
 
 		if (http_is(name, "etag") && value.n > 0 && value.p[0] == '"')
-			http_edits_rewrite(&response->edits, &h->fields[i], name, span_str("W/"));
+			mark_etag(response, &h->fields[i]);
 	}
 	http_edits_drop_received(&response->edits, span_str("Accept-Ranges"));
 	http_edits_drop_received(&response->edits, span_str("Content-Encoding"));
@@ -322,6 +419,8 @@ static enum middleware_result on_response(
 	if (!r || r->status < 200 || r->status == 206 || c->x->assigned.backend == UINT16_MAX ||
 		c->x->body_filter)
 		return MIDDLEWARE_CONTINUE;
+	if (c->held_tags && r->status == 304)
+		confirm_etag(c, response);
 	f = properties_of(conf, c->x, response->head);
 	if (c->encoding != HTTP_ENCODING_IDENTITY && f.has_wanted_type && !f.must_not_change &&
 		r->body.kind != HTTP_BODY_NONE && (!r->has_length || r->length >= conf->min_length))
@@ -337,6 +436,8 @@ static void on_end(const struct middleware_call *call)
 	struct counters_backend *b;
 
 	release_encoder(c);
+	if (c->held_tags)
+		http_buffer_drop(&c->x->conn->loop->buffers, &c->held_tags);
 	if (c->compressed_out == 0)
 		return;
 	b = &c->x->conn->loop->counters->backends[c->x->assigned.backend];

@@ -365,13 +365,14 @@ static void put_request_field(
 	if ((http_edits_may_apply(edits, line.name) && !http_edits_apply(edits, field, &line)) ||
 		!forwards_request_header(f, hop, field, line.rewritten))
 		return;
-	if (line.rewritten || field == r->max_forwards) {
+	if (line.rewritten || line.replaced || field == r->max_forwards) {
 		wire_put_bytes(&f->w, line.name);
 		wire_put_text(&f->w, ": ");
 		wire_put_bytes(&f->w, line.prefix);
-		wire_put_bytes(&f->w, field == r->max_forwards
-					      ? number_text(r->forwards_left - 1, number)
-					      : http_part(f->bytes, field->value));
+		if (!line.replaced)
+			wire_put_bytes(&f->w, field == r->max_forwards
+						      ? number_text(r->forwards_left - 1, number)
+						      : http_part(f->bytes, field->value));
 		wire_put_text(&f->w, "\r\n");
 	} else {
 		put_unchanged(&f->w, f->bytes, field);
@@ -612,13 +613,16 @@ static void put_reply_field(struct wire_writer *w, const struct http_exchange *x
 	if (http_edits_may_apply(&response->edits, line.name) &&
 		!http_edits_apply(&response->edits, field, &line))
 		return;
-	if (!line.rewritten && !x->head.is_irregular) {
+	if (!line.rewritten && !line.replaced && !x->head.is_irregular) {
 		put_unchanged(w, response->head, field);
 		return;
 	}
 	wire_put_bytes(w, line.name);
 	wire_put_text(w, ": ");
-	wire_put_bytes(w, line.prefix);
+	if (line.replaced)
+		value = line.prefix;
+	else
+		wire_put_bytes(w, line.prefix);
 	if (x->head.is_irregular)
 		put_unfolded(w, value);
 	else

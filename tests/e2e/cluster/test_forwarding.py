@@ -55,6 +55,13 @@ def problems(node):
 
 # --- what the application and the client see ---
 
+def test_etag_of_a_compressed_response_is_restored_once(labs):
+    lab = without_first_application(labs(routes=routes(route(A, "compress = true;"), B)))
+    for version in VERSIONS:
+        reply = lab.get(A, "/", version, headers=[("if-match", 'W/"x-aegislb-aegislb"')])
+        assert (reply.result, reply.sent["if-match"]) == (lab.nodes[1].name, '"x-aegislb"')
+
+
 def test_forwarded_request_looks_like_a_direct_one(labs):
     lab = without_first_application(labs(
         listener="via = true;", tls='hsts = "1d";',

@@ -58,7 +58,7 @@ def test_json_is_a_fraction_of_itself(site, app):
     balancer = start(site)
     out = site.folder / "out"
     head = site.curl("-D", "-", "-H", "Accept-Encoding: gzip", "-o", str(out), f"{URL}/").lower()
-    assert "content-encoding: gzip" in head and "vary: accept-encoding" in head and 'etag: w/"x"' in head
+    assert "content-encoding: gzip" in head and "vary: accept-encoding" in head and 'etag: w/"x-aegislb"' in head
     assert gzip.decompress(out.read_bytes()) == BODY and out.stat().st_size < len(BODY) / 10
     assert site.curl("--compressed", f"{URL}/").encode() == BODY
     head = site.curl("-D", "-", "-o", str(out), f"{URL}/").lower()

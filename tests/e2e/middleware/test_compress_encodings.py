@@ -124,7 +124,7 @@ def test_the_highest_weight_wins_and_then_the_configured_order(bed, path, accept
 def test_a_long_response_arrives_whole_with_headers_for_caches(bed, path, protocol, encoding):
     client = fetch(bed, encoding, path, protocol, BODY, headers=[("etag", '"x"'), ("accept-ranges", "bytes")])
     assert decoded(client) == (BODY, True) and len(client.body) < len(BODY) / 2
-    assert [client.headers[name] for name in ("content-encoding", "etag")] == [encoding, 'W/"x"']
+    assert [client.headers[name] for name in ("content-encoding", "etag")] == [encoding, 'W/"x-aegislb"']
     assert not {"content-length", "accept-ranges"} & set(client.headers)
 
 

@@ -124,7 +124,7 @@ static void response_is_compressed_and_its_headers_match(void)
 	h = head(client);
 	CHECK(strstr(h, "\r\nContent-Encoding: gzip\r\n"));
 	CHECK(strstr(h, "\r\nVary: Accept-Encoding\r\n"));
-	CHECK(strstr(h, "\r\nETag: W/\"tag\"\r\n"));
+	CHECK(strstr(h, "\r\nETag: W/\"tag-aegislb\"\r\n"));
 	CHECK(strstr(h, "\r\nTransfer-Encoding: chunked\r\n"));
 	CHECK(!strstr(h, "Content-Length") && !strstr(h, "Accept-Ranges"));
 	CHECK(inflated(z, bytes, 20) && memcmp(bytes, "01234567890123456789", 20) == 0);

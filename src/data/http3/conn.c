@@ -18,6 +18,9 @@ enum {
 	/* Minimum wait between the two GOAWAYs, for requests that are already in flight. */
 	GOAWAY_MIN_MS = 200,
 	GOAWAY_MAX_MS = 2000,
+	/* How long a graceful close waits for the client to read a short or a long response. */
+	READ_SHORT_MS = 1000,
+	READ_LONG_MS = 3000,
 	RETIRED_IDLE_MS = 1000, /* the idle timeout once another node is better for the client */
 };
 
@@ -65,6 +68,25 @@ static bool awaits_reader(const struct http3 *h3)
 	       (ms == 0 || !mono_reached(loop_now(h3->conn.loop), mono_add_ms(h3->progress, ms)));
 }
 
+/* A client acknowledges data before its application reads it, and curl and Chromium discard unread data
+ * when the server closes. A short response that precedes the shutdown needs no more time than the GOAWAYs
+ * take, so idle connections do not delay a stop. */
+void http3_allow_reading(struct http3 *h3, bool is_long)
+{
+	struct mono until;
+
+	if (!is_long && h3->shutdown == HTTP3_SERVING)
+		return;
+	until = mono_add_ms(loop_now(h3->conn.loop), is_long ? READ_LONG_MS : READ_SHORT_MS);
+	if (until.us > h3->reads_until.us)
+		h3->reads_until = until;
+}
+
+static bool may_be_reading(const struct http3 *h3)
+{
+	return !mono_reached(loop_now(h3->conn.loop), h3->reads_until);
+}
+
 /* Handles the handshake or idle timeout. */
 static void timed_out(struct http_conn *c)
 {
@@ -79,6 +101,8 @@ static void timed_out(struct http_conn *c)
 	} else if (h3->shutdown == HTTP3_SERVING) {
 		c->ops->drain(c, reason);
 		http_conn_set_deadline(c, 2 * GOAWAY_MAX_MS);
+	} else if (may_be_reading(h3)) {
+		http_conn_set_deadline(c, READ_LONG_MS);
 	} else {
 		http_conn_finish(c, reason);
 	}
@@ -97,6 +121,8 @@ static void arm_timer(struct http3 *h3)
 
 	if (h3->shutdown == HTTP3_NOTIFIED && h3->refuses_at.us < due.us)
 		due = h3->refuses_at;
+	if (h3->shutdown == HTTP3_REFUSING && may_be_reading(h3) && h3->reads_until.us < due.us)
+		due = h3->reads_until;
 	if (mono_diff_us(loop_now(loop), due) > HTTP3_NEAR_MS * 1000ull) {
 		wheel_del(near, &h3->near);
 		loop_set_timer(loop, &h3->far, due);
@@ -277,7 +303,7 @@ static void drain(struct http_conn *c, enum end_reason reason)
 	http_conn_schedule(c);
 }
 
-/* Sends two GOAWAYs, a few round trips apart (RFC 9114 5.2), and closes after the last stream. */
+/* Sends two GOAWAYs, a few round trips apart (RFC 9114 5.2). */
 static void continue_shutdown(struct http3 *h3)
 {
 	struct mono now = loop_now(h3->conn.loop);
@@ -317,7 +343,7 @@ static bool run_transport(struct http3 *h3)
 		mux_run_ready(&h3->mux);
 		more = !h3->fails && (http3_send(h3) || !list_is_empty(&h3->mux.ready));
 	}
-	if (h3->shutdown == HTTP3_REFUSING && list_is_empty(&h3->mux.all))
+	if (h3->shutdown == HTTP3_REFUSING && list_is_empty(&h3->mux.all) && !may_be_reading(h3))
 		http3_fail(h3, (enum end_reason)h3->conn.reason, NGHTTP3_H3_NO_ERROR);
 	return more;
 }

@@ -83,6 +83,7 @@ struct http3 {
 	struct timer far;
 	struct mono progress; /* when response data was last acknowledged, or began to wait */
 	struct mono refuses_at;
+	struct mono reads_until; /* the client may be reading an acknowledged response until then */
 	size_t retained;
 	size_t frame_debt;  /* QUIC frames that no stream data has paid for */
 	int64_t unsent_fin; /* the stream whose FIN without data ngtcp2 has yet to take, or -1 */
@@ -108,6 +109,7 @@ struct http3_stream {
 	uint8_t frame_header[16], n_frame_header; /* an incomplete type and length */
 	bool in_headers, in_data;		  /* the type of the current frame */
 	bool has_head;				  /* further fields are trailers */
+	bool is_long;				  /* the response has reached LONG_BYTES */
 	bool is_declined; /* the status is 300 or above, so the client may stop its upload */
 };
 
@@ -150,6 +152,9 @@ bool http3_admit(struct http3 *h3);
 
 /* Tells the client to stop an answered upload that is being discarded. Does nothing to other streams. */
 void http3_stream_end_drain(struct mux_stream *s);
+
+/* Delays a graceful close, so that the client can read the response that it has just acknowledged. */
+void http3_allow_reading(struct http3 *h3, bool is_long);
 
 /* Turns keep-alive PINGs on while a request runs or its response is unacknowledged, and off otherwise. */
 void http3_update_keep_alive(struct http3 *h3);

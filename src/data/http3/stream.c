@@ -13,7 +13,7 @@
 
 enum {
 	REST_CHUNK = 32768,	/* bytes of a configured body that are copied at once */
-	LONG_BYTES = 256 << 10, /* a longer response takes turns with others */
+	LONG_BYTES = 256 << 10, /* a longer response takes turns, and more time to read */
 };
 
 /* --- the response body, which stays in memory until the client acknowledges it --- */
@@ -127,8 +127,10 @@ static bool queue_bytes(struct http3_stream *s)
 		return false;
 	}
 	retain(s, b);
-	if (x->bytes_out < LONG_BYTES && x->bytes_out + bytes.n >= LONG_BYTES)
+	if (x->bytes_out < LONG_BYTES && x->bytes_out + bytes.n >= LONG_BYTES) {
+		s->is_long = true;
 		take_turns(&s->base);
+	}
 	http_account_response(x, bytes.n);
 	x->active = loop_now(x->conn->loop);
 	return true;
@@ -249,6 +251,8 @@ static void free_stream(struct mux_stream *base)
 
 	while (s->unacked)
 		release_first(s);
+	if (base->whole)
+		http3_allow_reading(h3, s->is_long);
 	nghttp3_qpack_stream_context_del(s->section);
 	free(s);
 	if (h3->quic)

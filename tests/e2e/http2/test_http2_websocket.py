@@ -305,7 +305,7 @@ def ask_raw(stream):
 
 
 def test_who_sends_more_than_its_window_is_cut_off(site, start, tmp_path):  # noqa: F811
-    """The server takes nothing, the client does not care."""
+    """The server takes nothing, the client does not care. From nghttp2 1.67 on, the error ends the connection."""
     stuck = threading.Event()
     Upgrader(site, lambda s: stuck.wait(60 * SLOW))
     balancer = start(listeners=LISTENER.format(folder=tmp_path / "certs" / "live").replace('idle = "20s"', 'idle = "1s"'))
@@ -314,7 +314,7 @@ def test_who_sends_more_than_its_window_is_cut_off(site, start, tmp_path):  # no
         c.send(ask_raw(1))
         data = frame(frames.DATA, 0, 1, bytes(16384)) * 2000
         codes = [payload[-4:] for kind, _, stream, payload in c.frames(c.received_while_sending(data))
-                 if kind == frames.RST_STREAM and stream == 1]
+                 if (kind, stream) == (frames.RST_STREAM, 1) or (kind == frames.GOAWAY and any(payload[-4:]))]
     stuck.set()
     assert codes == [b"\0\0\0\x03"]  # FLOW_CONTROL_ERROR
     assert SANITIZED or balancer.resident_bytes() < before + (24 << 20)

@@ -150,12 +150,17 @@ def test_replayed_packets_are_no_flood(client, n_packets):
 
 
 def test_handshake_data_is_limited(bed):
+    """From 1.23 on, ngtcp2 discards Initial packets with data beyond 16 KiB, before our limit closes the connection."""
     client = FrameClient(bed.address, 8443)
     with client.sock:
         data = b"\1\xff\xff\xff" + bytes(100000)
         for at in range(0, len(data), 1100):
-            client.deliver(crypto_frame(at, data[at:at + 1100]), INITIAL)
-    assert client.close_code == CRYPTO_BUFFER_EXCEEDED
+            client.send(crypto_frame(at, data[at:at + 1100]), INITIAL)
+            client.send(PING, INITIAL)
+            client.until(lambda: client.acknowledged == client.number)
+            if client.close_code is not None or client.acknowledged_from == client.number:
+                break
+    assert (client.close_code, at // 1024) in [(CRYPTO_BUFFER_EXCEEDED, 63), (None, 15)]
 
 
 def test_a_lossy_path_meets_no_guard(bed):

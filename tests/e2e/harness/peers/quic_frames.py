@@ -75,7 +75,7 @@ class FrameClient:
     def __init__(self, address: str, port: int) -> None:
         self.sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.sock.connect((address, port))
-        self.peer_id, self.number, self.acknowledged = os.urandom(16), -1, -1
+        self.peer_id, self.number, self.acknowledged, self.acknowledged_from = os.urandom(16), -1, -1, -1
         secret = hmac.digest(bytes.fromhex(SALTS[V1]), self.peer_id, "sha256")
         self.keys = {INITIAL: [Keys(expand(secret, f"{side} in", 32)) for side in ("client", "server")]}
         self.crypto, self.streams = collections.defaultdict(bytearray), collections.defaultdict(bytearray)
@@ -149,7 +149,8 @@ class FrameClient:
             return [read_varint(data) for _ in range(count)]
 
         if kind in (2, 3):
-            self.acknowledged, _, ranges, _ = integers(4)
+            self.acknowledged, _, ranges, first_range = integers(4)
+            self.acknowledged_from = self.acknowledged - first_range  # no gap follows this packet
             integers(2 * ranges + 3 * (kind == 3))
         elif kind == 6:
             offset, length = integers(2)

@@ -1,4 +1,5 @@
-/* Limits frames that do no useful work, which ngtcp2 1.11 and nghttp3 1.8 accept without end.
+/* Limits frames that do no useful work, which ngtcp2 1.11 and nghttp3 1.8 accept without end. Later
+ * versions have limits of their own, but transport.c lifts ngtcp2's, and fields.c does not enable nghttp3's.
  *
  * HTTP/3 frames use the frame bucket of HTTP/2. QUIC frames need a larger allowance: on a lossy path
  * they arrive twice, or long before their data can be delivered. */

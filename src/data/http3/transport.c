@@ -18,6 +18,14 @@ enum {
 	CLIENT_IDS_MAX = 4,
 };
 
+/* Version 3 of ngtcp2's settings came with 1.15, and the installed library may be newer than the headers. */
+struct settings {
+	ngtcp2_settings base;
+#ifndef NGTCP2_SETTINGS_V3
+	uint64_t glitch_ratelim_burst, glitch_ratelim_rate;
+#endif
+};
+
 /* The datagram being read. Only the decryption callback sees all its frames, and it has no user data. */
 static _Thread_local struct {
 	struct http3 *h3;
@@ -438,6 +446,21 @@ static void set_parameters(
 	p->original_dcid_present = 1;
 }
 
+/* ngtcp2 counts each repeated frame as a "glitch", and closes the connection after 1,000 or more. A client
+ * repeats that many when its packets are reordered, so flood.c limits such frames instead. Returns the
+ * version of the settings. */
+static int lift_glitch_limit(struct settings *s)
+{
+#ifdef NGTCP2_SETTINGS_V3
+	s->base.glitch_ratelim_burst = INT64_MAX;
+	return NGTCP2_SETTINGS_VERSION;
+#else
+	s->glitch_ratelim_burst = INT64_MAX;
+	s->glitch_ratelim_rate = 1;
+	return ngtcp2_version(0x010f00) ? 3 : NGTCP2_SETTINGS_VERSION;
+#endif
+}
+
 bool http3_transport_open(struct http3 *h3, const struct quic_path *path,
 	const ngtcp2_pkt_hd *header, const ngtcp2_cid *original)
 {
@@ -447,23 +470,23 @@ bool http3_transport_open(struct http3 *h3, const struct quic_path *path,
 	const ngtcp2_mem *memory = http3_memory_open(h3);
 	ngtcp2_transport_params params;
 	ngtcp2_path_storage addresses;
-	ngtcp2_settings settings;
+	struct settings settings;
 	ngtcp2_cid id;
 
-	ngtcp2_settings_default(&settings);
-	settings.initial_ts = http3_now(h3->conn.loop);
-	settings.max_tx_udp_payload_size = quic_payload_max(path);
-	settings.cc_algo = NGTCP2_CC_ALGO_BBR;
-	settings.max_window = HTTP3_WINDOW_MAX;
-	settings.max_stream_window = HTTP3_STREAM_WINDOW_MAX;
-	settings.pmtud_probes = probes;
-	settings.pmtud_probeslen = sizeof(probes) / sizeof(probes[0]);
+	ngtcp2_settings_default(&settings.base);
+	settings.base.initial_ts = http3_now(h3->conn.loop);
+	settings.base.max_tx_udp_payload_size = quic_payload_max(path);
+	settings.base.cc_algo = NGTCP2_CC_ALGO_BBR;
+	settings.base.max_window = HTTP3_WINDOW_MAX;
+	settings.base.max_stream_window = HTTP3_STREAM_WINDOW_MAX;
+	settings.base.pmtud_probes = probes;
+	settings.base.pmtud_probeslen = sizeof(probes) / sizeof(probes[0]);
 	set_parameters(&params, h3, path);
 	params.original_dcid = original ? *original : header->dcid;
 	if (original) {
-		settings.token = header->token;
-		settings.tokenlen = header->tokenlen;
-		settings.token_type = NGTCP2_TOKEN_TYPE_RETRY;
+		settings.base.token = header->token;
+		settings.base.tokenlen = header->tokenlen;
+		settings.base.token_type = NGTCP2_TOKEN_TYPE_RETRY;
 		params.retry_scid = header->dcid;
 		params.retry_scid_present = 1;
 	}
@@ -472,8 +495,10 @@ bool http3_transport_open(struct http3 *h3, const struct quic_path *path,
 	if (!memory || !issue_id(h3, &id, params.stateless_reset_token) ||
 		!http3_ids_add(&h3->server->ids, span_of(header->dcid.data, header->dcid.datalen),
 			&h3->ids) ||
-		ngtcp2_conn_server_new(&h3->quic, &header->scid, &id, &addresses.path,
-			header->version, &callbacks, &settings, &params, memory, h3) != 0) {
+		ngtcp2_conn_server_new_versioned(&h3->quic, &header->scid, &id, &addresses.path,
+			header->version, NGTCP2_CALLBACKS_VERSION, &callbacks,
+			lift_glitch_limit(&settings), &settings.base,
+			NGTCP2_TRANSPORT_PARAMS_VERSION, &params, memory, h3) != 0) {
 		h3->quic = NULL;
 		return false;
 	}

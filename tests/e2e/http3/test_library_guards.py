@@ -1,6 +1,11 @@
 """Guards against bugs of ngtcp2 1.11 and nghttp3 1.8. doc/internals/quic.md lists them."""
 
+import contextlib
+import itertools
+import select
+import socket
 import subprocess
+import threading
 
 import pytest
 
@@ -120,11 +125,16 @@ def test_a_flood_of_http3_frames_closes_the_connection(bed, client, stream, star
     assert_closed_for_flood(bed, client)
 
 
-@pytest.mark.parametrize("unit", [b"\x0a\2\1\0", b"\6\0\0", b"\x11\3\1", b"\4\0\0\0"],
-                         ids=["STREAM", "CRYPTO", "MAX_STREAM_DATA", "RESET_STREAM"])
-def test_a_flood_of_quic_frames_closes_the_connection(bed, client, unit):
+USELESS_FRAMES = {"STREAM": b"\x0a\2\1\0", "reordered STREAM": b"\x0e\2\5\1\0", "empty STREAM": b"\x0a\2\0",
+                  "CRYPTO": b"\6\0\0", "reordered CRYPTO": b"\6\5\1\0", "MAX_STREAM_DATA": b"\x11\3\1",
+                  "RESET_STREAM": b"\4\0\0\0", "STOP_SENDING": b"\5\0\0"}
+
+
+@pytest.mark.parametrize("kind", USELESS_FRAMES)
+def test_a_flood_of_quic_frames_closes_the_connection(bed, client, kind):
+    """These are the frames that ngtcp2's glitch limit would count."""
     for _ in range(1000):
-        client.deliver(unit * 300)
+        client.deliver(USELESS_FRAMES[kind] * 250)
     assert_closed_for_flood(bed, client)
 
 
@@ -174,3 +184,47 @@ def test_a_lossy_path_meets_no_guard(bed):
     server = bed.server_with_request()
     bed.until(lambda: len(server.body) == 500000 and all(r.ended for r in responses), "the upload and the responses")
     assert server.body == pattern(500000) and client.close_code is None
+
+
+@contextlib.contextmanager
+def reordering_path(bed):
+    """Yields the port of a relay that holds back every third datagram from the client until it has sent 12 more."""
+    def relay():
+        held, count, client = [], itertools.count(), None
+        while not done.is_set():
+            ready = select.select([front, back], [], [], 0.002)[0]
+            if back in ready:
+                front.sendto(back.recv(2000), client)
+            if front in ready:
+                data, client = front.recvfrom(2000)
+                if next(count) % 3 == 2:
+                    held.append(data)
+                else:
+                    back.send(data)
+            if held and (len(held) > 4 or not ready):
+                back.send(held.pop(0))
+
+    with socket.socket(type=socket.SOCK_DGRAM) as front, socket.socket(type=socket.SOCK_DGRAM) as back:
+        front.bind((bed.address, 0))
+        back.connect((bed.address, 8443))
+        done, thread = threading.Event(), threading.Thread(target=relay)
+        thread.start()
+        try:
+            yield front.getsockname()[1]
+        finally:
+            done.set()
+            thread.join()
+
+
+def test_a_reordering_path_meets_no_guard(bed):
+    """The client takes the late packets for lost, so their data arrives twice."""
+    size = 6_000_000
+    with reordering_path(bed) as port:
+        client = bed.connect_http3(port)
+        client.request("/", length=size)
+        client.upload(size, last=True)
+        server = bed.server_with_request()
+        for part in range(1, 9):
+            bed.until(lambda: len(server.body) >= size * part // 8 or client.eof, "the upload")
+        assert client.close_code is None and server.body == pattern(size)
+        bed.complete(client, server)

@@ -5,6 +5,7 @@
 
 #include "base/span.h"
 #include "ratelimit/sources.h"
+#include "runtime/access_alarm.h"
 #include "runtime/contention.h"
 #include "runtime/fair_queue.h"
 #include "runtime/generation.h"
@@ -49,6 +50,7 @@ struct load {
 	load_sources *per_listener;  /* connection rates, by listener slot */
 	struct mirror_table *mirror; /* set before the workers start; NULL: nothing is mirrored */
 	struct memory_limit memory;
+	alignas(64) struct access_alarm access_alarm;
 	alignas(64) _Atomic uint32_t restart_waiters; /* requests that wait for any restart */
 	alignas(64) struct contention contention;
 	struct contention

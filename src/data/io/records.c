@@ -39,4 +39,5 @@ void account_record(struct loop *loop, struct access_record *r, const uint8_t *t
 		memcpy(bytes + sizeof(*r), texts, n);
 	if (!ring_put(loop->access, bytes, sizeof(*r) + n))
 		counter_add(&loop->counters->access_dropped, 1);
+	access_alarm_note_record(&loop->load->access_alarm);
 }

@@ -9,14 +9,13 @@
 #include <stdlib.h>
 
 enum {
-	DRAIN_MS = 50,
 	RECORDS_A_TURN = 512, /* bounds one loop iteration */
 	RECORDS_A_RING = ACCESS_RING_BYTES / sizeof(struct access_record), /* no ring holds more */
 };
 
 struct access_log {
 	struct access_log_deps deps;
-	struct event *drain;
+	struct event *alarm, *next_turn;
 	struct list watches;
 	unsigned n_watches;
 	struct access_line line;
@@ -28,13 +27,16 @@ struct access_log *access_log_new(const struct access_log_deps *deps)
 {
 	struct access_log *a = calloc(1, sizeof(*a));
 
-	if (!a)
+	if (!a || access_alarm_open(deps->alarm) != 0) {
+		free(a);
 		return NULL;
+	}
 	a->deps = *deps;
 	a->line.deps = &a->deps;
 	list_init(&a->watches);
-	a->drain = evtimer_new(deps->base, on_drain, a);
-	if (!a->drain || !access_log_schedule(a)) {
+	a->alarm = event_new(deps->base, deps->alarm->fd, EV_READ | EV_PERSIST, on_drain, a);
+	a->next_turn = evtimer_new(deps->base, on_drain, a);
+	if (!a->alarm || !a->next_turn || event_add(a->alarm, NULL) < 0) {
 		access_log_free(a);
 		return NULL;
 	}
@@ -45,16 +47,11 @@ void access_log_free(struct access_log *a)
 {
 	if (!a)
 		return;
-	event_free_if(a->drain);
+	event_free_if(a->alarm);
+	event_free_if(a->next_turn);
+	access_alarm_close(a->deps.alarm);
 	textbuf_release(&a->line.text);
 	free(a);
-}
-
-bool access_log_schedule(struct access_log *a)
-{
-	if (log_access_enabled() || a->n_watches > 0)
-		return timer_add_ms(a->drain, DRAIN_MS) == 0;
-	return event_del(a->drain) == 0;
 }
 
 /* --- traces --- */
@@ -85,10 +82,6 @@ bool access_log_watch(struct access_log *a, struct access_watch *w)
 	access_log_drain(a); /* flush earlier records */
 	list_add_tail(&a->watches, &w->node);
 	a->n_watches++;
-	if (!access_log_schedule(a)) {
-		access_log_unwatch(a, w);
-		return false;
-	}
 	set_recording(a);
 	return true;
 }
@@ -98,7 +91,6 @@ void access_log_unwatch(struct access_log *a, struct access_watch *w)
 	list_del(&w->node);
 	a->n_watches--;
 	set_recording(a);
-	access_log_schedule(a);
 }
 
 /* --- the rings --- */
@@ -136,11 +128,10 @@ static void on_drain(evutil_socket_t fd, short what, void *arg)
 	struct access_log *a = arg;
 
 	(void)fd;
-	(void)what;
+	if (what & EV_READ)
+		access_alarm_reset(a->deps.alarm);
 	if (drain_rings(a, RECORDS_A_TURN))
-		timer_add_ms(a->drain, 0);
-	else
-		access_log_schedule(a);
+		timer_add_ms(a->next_turn, 0);
 }
 
 void access_log_drain(struct access_log *a)

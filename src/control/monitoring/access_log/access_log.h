@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "control/core/process.h"
+#include "runtime/access_alarm.h"
 #include "runtime/access_record.h"
 
 struct access_log;
@@ -14,19 +15,17 @@ struct access_log_deps {
 	const struct process *process;
 	struct workers *workers;
 	struct servers *servers;
+	struct access_alarm *alarm; /* closed; the log opens it */
 };
 
+/* Call it before the workers start. Returns NULL if out of memory or descriptors. */
 struct access_log *access_log_new(const struct access_log_deps *deps);
 
-/* Frees the log. All watches must have been removed. */
+/* Frees the log. The workers must have stopped, and all watches must have been removed. */
 void access_log_free(struct access_log *a);
 
 /* Writes the records queued so far. */
 void access_log_drain(struct access_log *a);
-
-/* Drains periodically while a log is configured or a watch exists. Call when the log settings
- * change. Returns false if out of memory. */
-bool access_log_schedule(struct access_log *a);
 
 /* A subscription to records, owned by the subscriber. It works even without a configured log. */
 struct access_watch {
@@ -39,7 +38,7 @@ struct access_watch {
 
 enum { ACCESS_WATCHES_MAX = 8 };
 
-/* Adds a watch. Returns false if there are too many or memory runs out. */
+/* Adds a watch. Returns false if there are too many. */
 bool access_log_watch(struct access_log *a, struct access_watch *w);
 void access_log_unwatch(struct access_log *a, struct access_watch *w);
 

@@ -25,7 +25,9 @@ static struct worker_handle worker;
 static struct generations generations;
 static struct process process = {.config = &config, .generations = &generations};
 static struct workers workers = {.handles = &worker, .count = 1};
-static struct access_log_deps deps = {.process = &process, .workers = &workers};
+static struct access_alarm records_wait;
+static struct access_log_deps deps = {
+	.process = &process, .workers = &workers, .alarm = &records_wait};
 static struct access_log *access_log;
 
 /* Whether the last worker command turned records for watchers on or off. */
@@ -242,6 +244,7 @@ Test(access_log, endless_records_do_not_block_the_loop, .timeout = 10)
 	open_log(LOG_FORMAT_TEXT);
 	cr_assert(access_log_watch(access_log, &w.watch));
 	cr_assert(ring_put(worker.access, &r, sizeof(r)));
+	access_alarm_note_record(&records_wait);
 	while (w.told == 0)
 		event_base_loop(deps.base, EVLOOP_ONCE);
 	told = w.told;

@@ -61,7 +61,9 @@ void last_stop_read(struct last_stop *l)
 {
 	char text[2 * BYTES_MAX + 1];
 
-	if (textfile_read_start(l->path, TEXTFILE_NO_LINK, text, sizeof(text)) != 0 ||
+	/* Unlike opening a file, access() does not wake the keeper. */
+	if (access(l->path, F_OK) < 0 ||
+		textfile_read_start(l->path, TEXTFILE_NO_LINK, text, sizeof(text)) != 0 ||
 		unlink(l->path) < 0 ||
 		sodium_hex2bin(l->bytes, sizeof(l->bytes), text, strlen(text), NULL, &l->n, NULL) !=
 			0)

@@ -220,7 +220,17 @@ static void on_pass(evutil_socket_t fd, short what, void *arg)
 		storage_save(a);
 		is_busy |= jobs_continue(a);
 	}
-	timer_add_ms(a->timer, is_busy ? 100 : 1000);
+	if (is_busy)
+		timer_add_ms(a->timer, 100);
+	else
+		event_del(a->timer);
+}
+
+void acme_tick(struct acme *a)
+{
+	leftovers_tick(a);
+	if (a->is_on)
+		event_active(a->wakeup, EV_TIMEOUT, 0);
 }
 
 /* --- lifecycle --- */

@@ -124,7 +124,7 @@ struct acme_purge {
 /* Withdraws the request's `done`. The files are deleted anyway. */
 void acme_cancel_purge(struct acme *a, const struct acme_purge *request);
 
-/* Looks again for keys that were reported as unused. Call it once a second. */
+/* Starts what has become due, and looks again for keys that were reported as unused. Call it once a second. */
 void acme_tick(struct acme *a);
 
 /* Deletes the stored certificates, keys and accounts on a thread. Returns 0 if `done` will follow, -EBUSY while the

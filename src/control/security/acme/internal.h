@@ -110,8 +110,8 @@ struct leftovers {
 
 struct acme {
 	struct acme_deps deps;
-	struct event *timer, *wakeup;
-	unsigned changes; /* enum acme_change */
+	struct event *timer, *wakeup; /* of the next pass: while jobs run, and at once */
+	unsigned changes;	      /* enum acme_change */
 	bool is_on;
 	struct mono started;  /* when ACME was turned on */
 	struct mono joined;   /* when this node last heard no peer, or `started` */
@@ -249,6 +249,7 @@ void roots_free(struct acme *a);
 /* leftovers.c: notice and report private keys that the configuration has no use for. */
 bool leftovers_init(struct acme *a);
 void leftovers_configure(struct acme *a, bool was_on);
+void leftovers_tick(struct acme *a);
 void leftovers_report(const struct acme *a, struct problems *list);
 
 /* --- storage.c --- */

@@ -128,7 +128,7 @@ void leftovers_configure(struct acme *a, bool was_on)
 		start_scan(&a->leftovers);
 }
 
-void acme_tick(struct acme *a)
+void leftovers_tick(struct acme *a)
 {
 	if (a->is_loaded || a->leftovers.are_present)
 		leftovers_configure(a, false);

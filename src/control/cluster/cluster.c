@@ -26,9 +26,10 @@
 enum {
 	ITEMS_LIVE = BANS_MAX + 4096, /* plus server overrides and voters */
 	ITEMS_TOMBSTONES = 16384,
-	/* A standalone node sends no heartbeats; the timer only expires items. */
-	STANDALONE_HEARTBEAT_MS = 1000,
-	STANDALONE_TIMEOUT_MS = 12000,
+	/* A standalone node sends no heartbeats, and items expire at their own time. These are the
+	 * longest intervals that lib/gossip accepts together. */
+	STANDALONE_HEARTBEAT_MS = 5000,
+	STANDALONE_TIMEOUT_MS = 60000,
 };
 
 /* --- ids --- */

@@ -480,7 +480,9 @@ struct shared_health *shared_health_new(const struct shared_health_deps *deps)
 	h->buffer = malloc(buffer_bytes(h));
 	h->document = cluster_document(deps->cluster, &type, h);
 	if (!h->servers || !h->by_key || !h->buffer || !h->document || !h->refresh ||
-		!h->patience || timer_add_ms(h->refresh, REFRESH_S * 1000) < 0) {
+		!h->patience ||
+		(cluster_enabled(deps->cluster) &&
+			timer_add_ms(h->refresh, REFRESH_S * 1000) < 0)) {
 		shared_health_free(h);
 		return NULL;
 	}

@@ -70,6 +70,8 @@
 	ROW(diagnose) \
 	ROW(monitoring) \
 	ROW(usage) \
+	/* Starts the jobs that the rows above add in their tick, and is freed before those jobs. */ \
+	ROW(file_poller) \
 	/* Last, because listings of problems are truncated, and servers can fail in thousands. */ \
 	ROW(backend_problems)
 /* clang-format on */

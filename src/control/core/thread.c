@@ -16,14 +16,26 @@ static void *run_job(void *arg)
 	return NULL;
 }
 
+void thread_job_run(struct thread_job *job)
+{
+	job->_run(job->_arg);
+	job->_is_claimed = true;
+}
+
+void thread_job_complete(struct thread_job *job)
+{
+	job->is_running = false;
+	job->_done(job->_arg);
+}
+
 static void on_job_done(struct mail *batch, void *arg)
 {
 	struct thread_job *job = arg;
 
 	(void)batch;
 	pthread_join(job->_thread, NULL);
-	job->is_running = false;
-	job->_done(job->_arg);
+	job->_has_thread = false;
+	thread_job_complete(job);
 }
 
 bool thread_job_init(struct thread_job *job, struct event_base *base, void (*run)(void *arg),
@@ -34,21 +46,35 @@ bool thread_job_init(struct thread_job *job, struct event_base *base, void (*run
 	return job->_mailbox != NULL;
 }
 
+void thread_job_queue(struct thread_job *job)
+{
+	BUG_ON(job->is_running);
+	job->is_running = true;
+	job->_is_claimed = false;
+	job->_started = mono_now();
+}
+
+int thread_job_start_queued(struct thread_job *job)
+{
+	int error = thread_start(&job->_thread, run_job, job);
+
+	job->_has_thread = error == 0;
+	return error;
+}
+
 int thread_job_start(struct thread_job *job)
 {
 	int error;
 
-	BUG_ON(job->is_running);
-	job->_is_claimed = false;
-	job->_started = mono_now();
-	error = thread_start(&job->_thread, run_job, job);
+	thread_job_queue(job);
+	error = thread_job_start_queued(job);
 	job->is_running = error == 0;
 	return error;
 }
 
 bool thread_job_release(struct thread_job *job)
 {
-	if (job->is_running)
+	if (job->_has_thread)
 		pthread_join(job->_thread, NULL);
 	mailbox_free(job->_mailbox, NULL, NULL);
 	return job->is_running;
@@ -59,6 +85,7 @@ bool thread_job_abandon(struct thread_job *job, void (*discard)(void *arg))
 	struct mailbox *mailbox = job->_mailbox;
 	pthread_t thread = job->_thread;
 
+	BUG_ON(job->is_running && !job->_has_thread);
 	job->_discard = discard;
 	if (!job->is_running || atomic_exchange(&job->_is_claimed, true)) {
 		thread_job_release(job);

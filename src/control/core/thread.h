@@ -15,6 +15,7 @@ struct thread_job {
 
 	void (*_run)(void *arg), (*_done)(void *arg), (*_discard)(void *arg);
 	_Atomic bool _is_claimed; /* by the thread when it finishes, or by thread_job_abandon() */
+	bool _has_thread;
 	struct mono _started;
 	void *_arg;
 	pthread_t _thread;
@@ -40,5 +41,12 @@ bool thread_job_abandon(struct thread_job *job, void (*discard)(void *arg));
 
 /* Returns when the thread started, or zero if it is not at work. */
 struct mono thread_job_busy_since(const struct thread_job *job);
+
+/* The steps of a run, for file_poller.c. Queuing marks the job as running. The job then either gets its own
+ * thread, which returns 0 or an errno, or is run on another thread and completed on the event loop. */
+void thread_job_queue(struct thread_job *job);
+int thread_job_start_queued(struct thread_job *job);
+void thread_job_run(struct thread_job *job);
+void thread_job_complete(struct thread_job *job);
 
 #endif

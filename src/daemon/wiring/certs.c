@@ -42,6 +42,12 @@ static void commit(struct subsystems *s, void *prepared)
 	certificates_commit(s->certificates, prepared);
 }
 
+static void tick(struct subsystems *s)
+{
+	certificates_tick(s->certificates, s->file_poller);
+	problems_time_certificates(s);
+}
+
 static void write_metrics(struct metrics_writer *w)
 {
 	static const struct textbuf_family ends = GAUGE("certificate_not_after_time_seconds",
@@ -67,7 +73,7 @@ const struct subsystem certificates_subsystem = {.open = open_certificates,
 	.prepare = prepare,
 	.abort = roll_back,
 	.commit = commit,
-	.tick = problems_time_certificates,
+	.tick = tick,
 	.problems = problems_of_listeners,
 	.commands = certs_commands,
 	.metrics = write_metrics,

@@ -6,7 +6,7 @@
 
 SUBSYSTEM_OPEN(failures, s->base, s->process, s->cluster, problems_failure_is_fault,
 	problems_find_clue, s);
-SUBSYSTEM_HOOK(tick, failures_tick, failures);
+SUBSYSTEM_POLL(tick, failures_tick, failures);
 SUBSYSTEM_FREE(failures);
 const struct subsystem failures_subsystem = {
 	.open = open_failures, .tick = tick, .commands = failures_commands, .free = free_failures};

@@ -1,6 +1,7 @@
 /* Reports the problems of the machine around the daemon: its user, its files and BIRD. */
 #include "base/code_lock.h"
 #include "config/advice.h"
+#include "control/core/file_poller.h"
 #include "control/core/storage/storage.h"
 #include "control/lifecycle/reload.h"
 #include "daemon/daemon.h"
@@ -254,7 +255,10 @@ static void tick(struct subsystems *s)
 		if (h->found.alert_files != 0)
 			reload_again(s->reload, "to load the files of an alert target");
 	}
-	start_check(h);
+	if (h->check.is_running)
+		return;
+	prepare_check(h);
+	file_poller_add(s->file_poller, &h->check);
 }
 
 SUBSYSTEM_HOOK(check_again, start_check, host);

@@ -30,10 +30,12 @@ const struct subsystem sticky_secrets_subsystem = {
 	.open = open_sticky_secrets, .save = save, .free = free_sticky_secrets};
 
 SUBSYSTEM_OPEN(user_files, s->base, s->process, s->servers);
+SUBSYSTEM_POLL(tick, user_files_tick, user_files);
 SUBSYSTEM_HOOK(configure, user_files_refresh, user_files);
 SUBSYSTEM_PROBLEMS(report, user_files_report_problems, user_files);
 SUBSYSTEM_FREE(user_files);
 const struct subsystem user_files_subsystem = {.open = open_user_files,
+	.tick = tick,
 	.configure = configure,
 	.problems = report,
 	.free = free_user_files};

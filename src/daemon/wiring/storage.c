@@ -3,7 +3,7 @@
 #include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(storage, s->base, s->process, s->event_log, s->store);
-SUBSYSTEM_HOOK(tick, storage_tick, storage);
+SUBSYSTEM_POLL(tick, storage_tick, storage);
 SUBSYSTEM_PROBLEMS(report, storage_report_problems, storage);
 SUBSYSTEM_FREE(storage);
 const struct subsystem storage_subsystem = {.open = open_storage,

@@ -73,6 +73,13 @@ SUBSYSTEMS(SUBSYSTEM_DECLARATION)
 	}
 #define SUBSYSTEM_FREE(name) SUBSYSTEM_HOOK(free_##name, name##_free, name)
 
+/* Defines a `tick` hook that also passes the file poller, which exists only once all rows are open. */
+#define SUBSYSTEM_POLL(hook, function, member)                                                     \
+	static void hook(struct subsystems *s)                                                     \
+	{                                                                                          \
+		function(s->member, s->file_poller);                                               \
+	}
+
 /* Defines open_NAME() for a NAME_new() that takes only a `struct NAME_deps`. The arguments are its members. */
 #define SUBSYSTEM_OPEN(name, ...)                                                                  \
 	static bool open_##name(struct subsystems *s)                                              \

@@ -1,6 +1,7 @@
 #include "control/core/storage/storage.h"
 
 #include "control/core/event_log.h"
+#include "control/core/file_poller.h"
 #include "control/core/problems/problems.h"
 #include "control/core/store/store.h"
 #include "log/log.h"
@@ -92,12 +93,6 @@ static void on_tested(void *arg)
 	st->state_dir_error = st->tested_error;
 }
 
-static void start_test(struct storage *st)
-{
-	if (!st->test.is_running)
-		thread_job_start(&st->test);
-}
-
 int storage_state_dir_error(const struct storage *st)
 {
 	return st->state_dir_error;
@@ -106,8 +101,11 @@ int storage_state_dir_error(const struct storage *st)
 /* A child asks at half of its timeout too. The test that starts then has an answer at the timeout. */
 static bool excuses(void *arg)
 {
-	start_test(arg);
-	return storage_is_stalled(arg);
+	struct storage *st = arg;
+
+	if (!st->test.is_running)
+		thread_job_start(&st->test);
+	return storage_is_stalled(st);
 }
 
 struct child_excuse storage_excuse(struct storage *st)
@@ -124,7 +122,7 @@ static bool is_reported(const struct storage *st, struct wait w)
 	       (st->logged_since.us != 0 || !watchdog_is_keeper_stopped());
 }
 
-void storage_tick(struct storage *st)
+void storage_tick(struct storage *st, struct file_poller *poller)
 {
 	struct wait w = longest_wait(st);
 	bool is_stalled = is_reported(st, w);
@@ -140,7 +138,8 @@ void storage_tick(struct storage *st)
 		event_log_add(st->deps.event_log, "storage: responds again");
 		st->logged_since.us = 0;
 	}
-	start_test(st);
+	if (!st->test.is_running)
+		file_poller_add(poller, &st->test);
 }
 
 PROBLEM_KIND(storage_stalled, PROBLEM_WARNING,

@@ -8,6 +8,7 @@
 #include "control/core/process.h"
 #include "control/core/thread.h"
 
+struct file_poller;
 struct problems;
 struct storage;
 
@@ -42,7 +43,7 @@ struct child_excuse storage_excuse(struct storage *st);
 int storage_state_dir_error(const struct storage *st);
 
 /* Call it once a second. */
-void storage_tick(struct storage *st);
+void storage_tick(struct storage *st, struct file_poller *poller);
 
 void storage_report_problems(const struct storage *st, struct problems *list);
 

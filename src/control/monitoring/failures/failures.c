@@ -1,7 +1,7 @@
 #include "control/monitoring/failures/failures.h"
 
 #include "control/cluster/cluster.h"
-#include "control/core/thread.h"
+#include "control/core/file_poller.h"
 #include "control/core/timer.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/failures/last_stop.h"
@@ -504,10 +504,10 @@ static void on_last_stop_read(void *arg)
 }
 
 /* A process that is ending leaves the file to its successor. */
-void failures_tick(struct failures *f)
+void failures_tick(struct failures *f, struct file_poller *poller)
 {
 	if (!f->reader.is_running && f->deps.process->phase == PROCESS_SERVING)
-		thread_job_start(&f->reader);
+		file_poller_add(poller, &f->reader);
 }
 
 /* --- lifecycle --- */

@@ -11,6 +11,7 @@
 #include <jansson.h>
 
 struct failures;
+struct file_poller;
 
 struct failures_deps {
 	struct event_base *base;
@@ -27,7 +28,7 @@ struct failures *failures_new(const struct failures_deps *deps);
 void failures_free(struct failures *f);
 
 /* Looks for the failures that the previous process has left. Call it once a second. */
-void failures_tick(struct failures *f);
+void failures_tick(struct failures *f, struct file_poller *poller);
 
 /* Counts the failures that a worker has reported. */
 void failures_on_report(struct failures *f, const struct failure *all, size_t n);

@@ -3,8 +3,7 @@
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
 #include "control/core/event_log.h"
-#include "control/core/thread.h"
-#include "control/core/timer.h"
+#include "control/core/file_poller.h"
 #include "log/log.h"
 #include "runtime/forwarding/table.h"
 #include "textbuf/textbuf.h"
@@ -29,7 +28,7 @@ struct certs_reading {
 struct certificates {
 	struct certificates_deps deps;
 	struct snapshot_tls *served; /* one reference here, one in the server table */
-	struct event *timer;
+	unsigned ticks;
 	struct thread_job scan;
 	struct snapshot_tls *scanned;	/* the certificates that were served when the scan began */
 	struct certs_reading *readings; /* by listener slot */
@@ -367,14 +366,13 @@ static void free_scan(struct certificates *all)
 	snapshot_tls_drop(all->scanned);
 }
 
-static void begin_scan(struct certificates *all)
+static void begin_scan(struct certificates *all, struct file_poller *poller)
 {
 	all->readings = calloc(all->served->n_certs + 1, sizeof(*all->readings));
 	if (!all->readings)
 		return;
 	all->scanned = snapshot_tls_use(all->served);
-	if (thread_job_start(&all->scan) != 0)
-		free_scan(all);
+	file_poller_add(poller, &all->scan);
 }
 
 /* Ignores results for certificates that a reload has replaced in the meantime. */
@@ -403,17 +401,17 @@ static bool has_certs(const struct snapshot_tls *tls)
 	return false;
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+void certificates_tick(struct certificates *all, struct file_poller *poller)
 {
-	struct certificates *all = arg;
-	struct snapshot_tls *next = begin_next(all);
+	struct snapshot_tls *next;
 
-	(void)fd;
-	(void)what;
+	if (++all->ticks % SCAN_S != 0)
+		return;
+	next = begin_next(all);
 	if (next)
 		end_next(all, next, tickets_are_old(all));
 	if (has_certs(all->served) && !all->scan.is_running)
-		begin_scan(all);
+		begin_scan(all, poller);
 }
 
 /* --- setup and teardown --- */
@@ -457,11 +455,6 @@ static bool begin(struct certificates *all)
 
 	if (!first)
 		return false;
-	all->timer = event_new(all->deps.base, -1, EV_PERSIST, on_timer, all);
-	if (!all->timer || timer_add_ms(all->timer, SCAN_S * 1000) < 0) {
-		snapshot_tls_drop(first);
-		return false;
-	}
 	serve(all, first);
 	return true;
 }
@@ -493,7 +486,6 @@ void certificates_free(struct certificates *all)
 {
 	if (!all)
 		return;
-	event_free_if(all->timer);
 	if (thread_job_release(&all->scan))
 		free_scan(all);
 	json_decref(all->failures);

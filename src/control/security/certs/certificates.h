@@ -8,6 +8,7 @@
 #include "runtime/snapshot.h"
 
 struct certificates;
+struct file_poller;
 
 struct certificates_deps {
 	struct event_base *base;
@@ -27,6 +28,9 @@ const uint8_t *certificates_secret(const struct certificates *all);
 
 /* Accepts NULL. */
 void certificates_free(struct certificates *all);
+
+/* Rotates the ticket keys and polls the files. Call it once a second. */
+void certificates_tick(struct certificates *all, struct file_poller *poller);
 
 /* Collects the certificates for a reload. Returns NULL if out of memory. Roll back with
  * snapshot_tls_drop(). */

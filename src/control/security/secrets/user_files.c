@@ -4,12 +4,10 @@
 #include "config/middleware/settings.h"
 #include "config/users.h"
 #include "control/backends/servers/servers.h"
+#include "control/core/file_poller.h"
 #include "control/core/problems/problems.h"
-#include "control/core/thread.h"
-#include "control/core/timer.h"
 #include "log/log.h"
 
-#include <event2/event.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,7 +22,7 @@ struct users_reading {
 
 struct user_files {
 	struct user_files_deps deps;
-	struct event *timer;
+	unsigned ticks;
 	struct snapshot_auth *served; /* holds one reference; may be NULL */
 	struct mono complained;	      /* us 0: never */
 	/* The last file of `served` that could not be reloaded, or NULL. */
@@ -189,12 +187,10 @@ static void on_scanned(void *arg)
 	free_scan(f);
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+void user_files_tick(struct user_files *f, struct file_poller *poller)
 {
-	struct user_files *f = arg;
-
-	(void)fd;
-	(void)what;
+	if (++f->ticks % LOOK_S != 0)
+		return;
 	refresh(f); /* repeats one that ran out of memory */
 	if (!f->served || f->served->n == 0 || f->scan.is_running)
 		return;
@@ -202,8 +198,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	if (!f->readings)
 		return;
 	f->scanned = snapshot_auth_use(f->served);
-	if (thread_job_start(&f->scan) != 0)
-		free_scan(f);
+	file_poller_add(poller, &f->scan);
 }
 
 void user_files_refresh(struct user_files *f)
@@ -241,9 +236,7 @@ struct user_files *user_files_new(const struct user_files_deps *deps)
 	if (!f)
 		return NULL;
 	f->deps = *deps;
-	f->timer = event_new(deps->base, -1, EV_PERSIST, on_timer, f);
-	if (thread_job_init(&f->scan, deps->base, scan_files, on_scanned, f) && refresh(f) &&
-		f->timer && timer_add_ms(f->timer, LOOK_S * 1000) == 0)
+	if (thread_job_init(&f->scan, deps->base, scan_files, on_scanned, f) && refresh(f))
 		return f;
 	user_files_free(f);
 	return NULL;
@@ -253,7 +246,6 @@ void user_files_free(struct user_files *f)
 {
 	if (!f)
 		return;
-	event_free_if(f->timer);
 	if (thread_job_release(&f->scan))
 		free_scan(f);
 	snapshot_auth_drop(f->served);

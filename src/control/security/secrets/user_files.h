@@ -6,6 +6,7 @@
 #include "control/core/process.h"
 
 struct config_auth;
+struct file_poller;
 struct problems;
 struct user_files;
 
@@ -19,6 +20,9 @@ struct user_files *user_files_new(const struct user_files_deps *deps);
 
 /* Accepts NULL. */
 void user_files_free(struct user_files *f);
+
+/* Polls the files. Call it once a second. */
+void user_files_tick(struct user_files *f, struct file_poller *poller);
 
 /* Checks the files now. */
 void user_files_refresh(struct user_files *f);

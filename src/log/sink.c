@@ -34,18 +34,17 @@ static int open_file(const char *path, int create)
 }
 
 /* Returns whether the file ends in a partial line, as after a full disk or a power failure. */
-static bool ends_torn(const char *path, int fd)
+static bool ends_torn(const char *path, off_t size)
 {
-	struct stat file;
 	char last = '\n';
 	int from;
 
-	if (fstat(fd, &file) < 0 || !S_ISREG(file.st_mode) || file.st_size == 0)
+	if (size == 0)
 		return false;
 	from = guarded_open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK, (uid_t)-1);
 	if (from < 0)
 		return false;
-	if (pread(from, &last, 1, file.st_size - 1) != 1)
+	if (pread(from, &last, 1, size - 1) != 1)
 		last = '\n';
 	close(from);
 	return last != '\n';
@@ -152,6 +151,7 @@ void log_sink_close(struct log_sink *s)
 
 int log_sink_reopen(struct log_sink *s)
 {
+	struct stat file;
 	int fd;
 
 	if (!s->path)
@@ -162,7 +162,8 @@ int log_sink_reopen(struct log_sink *s)
 	if (s->fd >= 0)
 		close(s->fd);
 	s->fd = fd;
-	s->torn = ends_torn(s->path, fd);
+	s->is_regular = fstat(fd, &file) == 0 && S_ISREG(file.st_mode);
+	s->torn = s->is_regular && ends_torn(s->path, file.st_size);
 	return 0;
 }
 
@@ -228,8 +229,12 @@ static ssize_t send_once(const struct log_sink *s, const char *line, size_t n)
 /* Writes once and returns the bytes written. If that is 0, s->error has the reason. */
 static size_t take(struct log_sink *s, const char *p, size_t n)
 {
-	ssize_t done = s->kind == LOG_SINK_SYSLOG ? send_once(s, p, n) : write_once(s->fd, p, n);
+	ssize_t done;
 
+	if (s->kind == LOG_SINK_SYSLOG)
+		done = send_once(s, p, n);
+	else
+		done = s->is_regular ? write(s->fd, p, n) : write_once(s->fd, p, n);
 	if (done > 0)
 		return (size_t)done;
 	s->error = done < 0 ? errno : 0;
@@ -250,6 +255,14 @@ static size_t first_line(const char *p, size_t n)
 	const char *end = memchr(p, '\n', n);
 
 	return end ? (size_t)(end - p) + 1 : n;
+}
+
+/* Returns how much of the text goes into one write. Appending to a regular file is atomic at any size. */
+static size_t next_piece(const struct log_sink *s, const char *p, size_t n)
+{
+	if (s->kind == LOG_SINK_SYSLOG)
+		return first_line(p, n);
+	return s->is_regular ? n : whole_lines(p, n);
 }
 
 size_t log_count_lines(const char *p, size_t n)
@@ -274,9 +287,7 @@ size_t log_sink_write(struct log_sink *s, const char *lines, size_t n)
 	if (!end_torn_line(s))
 		return log_count_lines(lines, n);
 	while (n > 0) {
-		size_t most =
-			s->kind == LOG_SINK_SYSLOG ? first_line(lines, n) : whole_lines(lines, n);
-		size_t done = take(s, lines, most);
+		size_t done = take(s, lines, next_piece(s, lines, n));
 
 		if (done == 0)
 			break;

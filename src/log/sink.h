@@ -22,6 +22,7 @@ struct log_sink {
 	bool is_queue_full; /* the relay to syslog did not accept the last line */
 	bool torn;	    /* the last line was written only in part */
 	bool is_file;	    /* it has a path, or stderr is a regular file */
+	bool is_regular;    /* the path names a regular file, and not a pipe or a terminal */
 	bool journal;	    /* journald reads it and understands a <priority> prefix */
 };
 

@@ -16,10 +16,12 @@
 #include "proxyproto/proxyproto.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 enum {
 	REPLY_CHUNK = 32768, /* bytes per body read: two full TLS records */
 	BULK_CHUNK = 65280,  /* for a fast client: four TLS records that fit one 64 KiB packet */
+	PASSED_WHOLE = 4096, /* fewer bytes are copied to a smaller buffer */
 };
 
 /* --- from the server into x->out, once that is empty --- */
@@ -46,6 +48,25 @@ static ssize_t read_server(struct http_exchange *x)
 	return n;
 }
 
+/* Moves input that needs no conversion. If it is more than a little, its buffer becomes the output. */
+static enum http_relay_state pass_reply(struct http_exchange *x, struct span in)
+{
+	struct http_upstream *u = x->proxy->upstream;
+
+	if (!x->out && in.n >= PASSED_WHOLE) {
+		x->out = u->in;
+		u->in = NULL;
+	} else if (http_buffer_reserve(http_relay_pool(x), &x->out, in.n)) {
+		http_buffer_put(x->out, in);
+		http_buffer_drop(http_relay_pool(x), &u->in);
+	} else {
+		return HTTP_RELAY_NO_MEMORY;
+	}
+	http_flow_passed(&x->response_body, in.n);
+	http_relay_note_progress(x);
+	return HTTP_RELAY_WAIT;
+}
+
 static enum http_relay_state move_reply(struct http_exchange *x)
 {
 	struct http_upstream *u = x->proxy->upstream;
@@ -54,6 +75,8 @@ static enum http_relay_state move_reply(struct http_exchange *x)
 
 	if (x->response_body.done || held == 0)
 		return HTTP_RELAY_WAIT;
+	if (http_flow_direct(&x->response_body, held) == held && !u->is_stream)
+		return pass_reply(x, in);
 	if (held > want)
 		want = held < HTTP_RELAY_CHUNK ? held : HTTP_RELAY_CHUNK;
 	if (!http_buffer_reserve(http_relay_pool(x), &x->out, want))
@@ -286,10 +309,13 @@ static enum http_relay_state take_head(struct http_exchange *x)
 		begin_tunnel(x);
 		return HTTP_RELAY_WAIT;
 	}
-	if (!x->body_filter)
-		return move_reply(x);
 	/* A short response then takes one send, and frees its encoder for the next. */
-	return u->in ? read_filtered(x) : HTTP_RELAY_WAIT;
+	if (x->body_filter)
+		return u->in ? read_filtered(x) : HTTP_RELAY_WAIT;
+	/* HTTP/2 and HTTP/3 take the head by itself, so a long body need not be copied behind it. */
+	if (!x->protocol->is_http1 && http_buffer_held(u->in).n >= PASSED_WHOLE)
+		return HTTP_RELAY_WAIT;
+	return move_reply(x);
 }
 
 static enum http_relay_state no_more_head(struct http_exchange *x, ssize_t n)
@@ -414,9 +440,12 @@ static enum http_relay_state read_reply_direct(struct http_exchange *x, uint64_t
 	if (!http_buffer_reserve(http_relay_pool(x), &x->out,
 		    direct < HTTP_RELAY_CHUNK ? HTTP_RELAY_CHUNK : chunk))
 		return HTTP_RELAY_NO_MEMORY;
-	if (direct > chunk)
-		direct = chunk;
-	n = link_recv(link, x->out->bytes + x->out->end, (size_t)direct);
+	/* Asking for one byte more than the rest shows that nothing follows, which saves the pool a check. */
+	n = link_recv(link, x->out->bytes + x->out->end, (size_t)MIN(direct + 1, chunk));
+	if (n > 0 && (uint64_t)n > direct) {
+		x->proxy->response_keeps_alive = false;
+		n--;
+	}
 	if (n > 0) {
 		x->out->end += (uint32_t)n;
 		http_flow_passed(&x->response_body, (uint64_t)n);

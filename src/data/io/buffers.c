@@ -19,7 +19,7 @@ static const size_t sizes[BUFFERS_CLASSES] = {1024, UNIT, 5 * UNIT, 9 * UNIT, 17
 	BUFFERS_LARGEST, [SPARSE_CLASS] = BUFFERS_SPARSE};
 
 /* The free buffers of each class that keep their pages. A page load with 30 files needs about these. */
-static const unsigned kept[BUFFERS_CLASSES] = {8, 32, 31, 7, [SPARSE_CLASS] = 32};
+static const unsigned kept[BUFFERS_CLASSES] = {32, 32, 33, 7, [SPARSE_CLASS] = 31};
 
 static unsigned class_of(size_t size)
 {

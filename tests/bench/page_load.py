@@ -32,7 +32,8 @@ FILES = {f"/page/{i}.js" if i else "/page/index.html": random.Random(i).randbyte
 READING_S, CLOSED_S = 0.5, 0.3  # the pauses before and after the client closes
 WARM_UP = 2
 NEAR, FAR, ROUND_TRIP_MS = "10.10.10.10", "10.10.10.2", 40
-UNITS = {"CPU": "µs", "first byte": "ms", "last byte": "ms"}
+IDLE_S = 10
+UNITS = {"CPU": "µs", "CPU above idle": "µs", "first byte": "ms", "last byte": "ms"}
 
 ORIGIN = """daemon off; master_process off; user root; pid pid; events {{}}
 http {{ access_log off; root .; keepalive_requests 1000000; keepalive_timeout 1h; sendfile on; tcp_nopush on;
@@ -103,11 +104,19 @@ def far_client(bench: Bench, congestion_control: str) -> Iterator[Machine]:
 def load_page(proxy: Process, address: tuple[str, int]) -> dict[str, float]:
     """The CPU time includes both pauses, in which a balancer writes its log, frees memory and runs its timers."""
     with Visit(address, FILES) as visit:
-        before = proxy.cpu_ns()
+        before, began = proxy.cpu_ns(), time.monotonic()
         times = visit.load()
         time.sleep(READING_S)
     time.sleep(CLOSED_S)
-    return {"CPU": (proxy.cpu_ns() - before) / 1000, "first byte": times.first_byte, "last byte": times.last_byte}
+    return {"CPU": (proxy.cpu_ns() - before) / 1000, "seconds": time.monotonic() - began,
+            "first byte": times.first_byte, "last byte": times.last_byte}
+
+
+def idle_us_per_s(proxies: dict[str, tuple[Process, int]]) -> dict[str, float]:
+    time.sleep(2)  # for the last lines of a buffered log
+    before = {name: proxy.cpu_ns() for name, (proxy, _) in proxies.items()}
+    time.sleep(IDLE_S)
+    return {name: (proxy.cpu_ns() - before[name]) / 1000 / IDLE_S for name, (proxy, _) in proxies.items()}
 
 
 def measure(proxies: dict[str, tuple[Process, int]], host: str, rounds: int) -> Samples:
@@ -121,13 +130,16 @@ def measure(proxies: dict[str, tuple[Process, int]], host: str, rounds: int) -> 
                 raise Failure(f"{name}: {failure}") from None
             for figure, value in figures.items() if number >= 0 else ():
                 samples[figure][name].append(value)
+    for name, rate in idle_us_per_s(proxies).items():
+        samples["CPU above idle"][name] = [cpu - rate * seconds
+                                           for cpu, seconds in zip(samples["CPU"][name], samples["seconds"][name])]
     return samples
 
 
 def print_rows(place: str, samples: Samples, names: list[str]) -> None:
     for figure, unit in UNITS.items():
         by_name = samples[figure]
-        cells = [f"{median(by_name[name]):,.{0 if figure == 'CPU' else 2}f}" for name in names]
+        cells = [f"{median(by_name[name]):,.{2 if unit == 'ms' else 0}f}" for name in names]
         best = min((by_name[name] for name in names if name not in ("aegislb", "old")), key=median, default=[])
         paired = f"{median(a / b for a, b in zip(by_name['aegislb'], best)):.2f}" if best else ""
         print(f"| {place}, {figure} | {unit} |", " | ".join([*cells, paired]), "|", flush=True)

@@ -2,7 +2,7 @@
 """Measure the CPU time of a node that has no clients, with all its threads and its keeper.
 
 The node has one site with a certificate file, a user file, a server with the default health check, and an access log.
-With --baseline, another aegislb runs at the same time with the same settings, so that both meet the same machine.
+With --old, another aegislb runs at the same time with the same settings, so that both meet the same machine.
 """
 
 import argparse
@@ -58,11 +58,11 @@ def cpu_percent(nodes: dict[str, Process], seconds: float) -> dict[str, float]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary")
-    parser.add_argument("--baseline", help="another aegislb, to compare with")
+    parser.add_argument("--old", help="another aegislb, to compare with")
     parser.add_argument("--seconds", type=float, default=60)
     parser.add_argument("--settings", default="", help="more lines of configuration, such as 'workers = 8;'")
     args = parser.parse_args()
-    binaries = {"aegislb": args.binary} | ({"baseline": args.baseline} if args.baseline else {})
+    binaries = {"aegislb": args.binary} | ({"old": args.old} if args.old else {})
     if not shutil.which("nginx"):
         parser.error("nginx is needed as the server")
     with contextlib.ExitStack() as stack:
@@ -77,8 +77,8 @@ def main() -> None:
         shares = cpu_percent(nodes, args.seconds)
     for name, share in shares.items():
         print(f"{name:10} {share:.3f} % of a core")
-    if args.baseline:
-        print(f"{'ratio':10} {shares['aegislb'] / shares['baseline']:.2f}")
+    if args.old:
+        print(f"{'ratio':10} {shares['aegislb'] / shares['old']:.2f}")
 
 
 if __name__ == "__main__":

@@ -66,7 +66,7 @@ bench-restart: all
 # CPU time of a failover pair with 400 and with 4,000 sites
 bench-sites: all
 	$(PYTHON3) -B $(srcdir)/tests/bench/many_sites.py '$(abs_builddir)' $(BENCH)
-# CPU time of a node without clients, optionally beside another build: make bench-idle BENCH='--baseline /path/to/aegislb'
+# CPU time of a node without clients, optionally beside another build: make bench-idle BENCH='--old /path/to/aegislb'
 bench-idle: all
 	$(PYTHON3) -B $(srcdir)/tests/bench/idle.py '$(abs_builddir)/aegislb' $(BENCH)
 .PHONY: bench-idle

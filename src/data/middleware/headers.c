@@ -46,7 +46,12 @@ static void replace_received(struct http_edits *edits, const struct config_heade
 		const struct http_field *f = &head->fields[i];
 		struct http_edited_line line = {.name = http_part(bytes, f->name)};
 
-		if (http_same(line.name, span_str(h->name)) && http_edits_apply(edits, f, &line))
+		if (!http_same(line.name, span_str(h->name)) || !http_edits_apply(edits, f, &line))
+			continue;
+		/* In both directions, the rule sees an ETag as the server has issued it. */
+		if (line.replaced && head->kind == HTTP_REQUEST)
+			add_replaced(edits, h, line.prefix);
+		else
 			add_replaced(edits, h, http_part(bytes, f->value));
 	}
 	http_edits_drop_received(edits, span_str(h->name));

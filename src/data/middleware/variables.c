@@ -12,11 +12,11 @@ struct span request_header(const struct http_exchange *x, struct span head, stru
 		return http_edits_added(&x->request_edits, name);
 	for (unsigned i = 0; i < x->head.n_fields; i++) {
 		const struct http_field *f = &x->head.fields[i];
+		struct http_edited_line line = {.name = name};
 
 		if (f->name.n == name.n && http_same(http_part(head, f->name), name) &&
-			http_edits_apply(
-				&x->request_edits, f, &(struct http_edited_line){.name = name}))
-			return http_part(head, f->value);
+			http_edits_apply(&x->request_edits, f, &line))
+			return line.replaced ? line.prefix : http_part(head, f->value);
 	}
 	return span_of(NULL, 0);
 }

@@ -15,6 +15,11 @@ ROUTES = """{ path = "/h2c"; backend = "h2c"; compress = true; },
     { path = "/twice"; backend = "http"; compress = true; middleware = ["shared"]; },
     { path = "/edited"; backend = "http"; compress = true;
       headers = { request_remove = ["If-Match"]; response_remove = ["ETag"]; }; },
+    { path = "/rules"; backend = "http"; compress = true; headers = {
+      request_set = ({ name = "If-Match"; regex = "^W/"; replacement = ""; },
+                     { name = "If-None-Match"; regex = "-gzip"; replacement = ""; },
+                     { name = "X-Condition"; template = "{header:If}"; });
+      response_set = ({ name = "ETag"; regex = "^W/"; replacement = ""; }); }; },
     { path = "/plain"; backend = "http"; }, { backend = "http"; compress = true; }"""
 
 
@@ -92,6 +97,11 @@ def test_a_304_has_the_tag_that_the_client_holds(bed, held, forwarded, issued, c
 def test_a_compressed_download_is_not_resumed_with_uncompressed_bytes(bed, name):
     assert "range" not in exchange(bed, {name: exchange(bed, {})[1], "range": "bytes=5-"})[0]
     assert exchange(bed, {name: '"x"', "range": "bytes=5-"})[0]["range"] == "bytes=5-"
+
+
+def test_header_rules_work_on_the_tags_of_the_server(bed):
+    seen, tag = exchange(bed, {"if-match": MARKED, "if-none-match": MARKED, "if": f"([{MARKED}])"}, path="/rules")
+    assert (seen["if-match"], seen["if-none-match"], seen["x-condition"], tag) == ('"x"', '"x"', '(["x"])', '"x"')
 
 
 def test_a_partial_upload_keeps_its_range(bed):

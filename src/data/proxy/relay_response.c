@@ -253,6 +253,23 @@ static void sample(struct http_exchange *x, uint8_t *slot, struct span response)
 
 static enum http_relay_state read_filtered(struct http_exchange *x);
 
+/* Adds the body that came with the head. A short response then takes one send, and frees its encoder
+ * for the next. */
+static enum http_relay_state move_first_bytes(struct http_exchange *x)
+{
+	size_t held = http_buffer_held(x->proxy->upstream->in).n;
+	enum http_relay_state state;
+
+	/* HTTP/2 and HTTP/3 take the head by itself, so a long body need not be copied behind it. */
+	if (held == 0 || (held >= PASSED_WHOLE && !x->protocol->is_http1 && !x->body_filter))
+		return HTTP_RELAY_WAIT;
+	state = x->body_filter ? read_filtered(x) : move_reply(x);
+	/* Clients repeat even a POST if a reused connection closes without any response. */
+	if (state == HTTP_RELAY_SERVER_GONE && x->protocol->is_http1)
+		x->protocol->send(x);
+	return state;
+}
+
 /* Handles the complete response head in x->head. */
 static enum http_relay_state take_head(struct http_exchange *x)
 {
@@ -309,13 +326,7 @@ static enum http_relay_state take_head(struct http_exchange *x)
 		begin_tunnel(x);
 		return HTTP_RELAY_WAIT;
 	}
-	/* A short response then takes one send, and frees its encoder for the next. */
-	if (x->body_filter)
-		return u->in ? read_filtered(x) : HTTP_RELAY_WAIT;
-	/* HTTP/2 and HTTP/3 take the head by itself, so a long body need not be copied behind it. */
-	if (!x->protocol->is_http1 && http_buffer_held(u->in).n >= PASSED_WHOLE)
-		return HTTP_RELAY_WAIT;
-	return move_reply(x);
+	return move_first_bytes(x);
 }
 
 static enum http_relay_state no_more_head(struct http_exchange *x, ssize_t n)

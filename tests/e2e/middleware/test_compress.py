@@ -104,3 +104,21 @@ def test_over_http2_it_is_the_same(site, app, start_tls, monkeypatch):
     assert head.startswith("http/2 200") and "content-encoding: gzip" in head and "transfer-encoding" not in head
     assert gzip.decompress(out.read_bytes()) == BODY
     assert http2_lab.curl(site, "--compressed", *[f"{http2_lab.URL}/"] * 3).encode() == BODY * 3
+
+
+@pytest.mark.parametrize("encoding", ["gzip", "identity"])
+def test_head_arrives_although_the_first_chunks_are_broken(site, encoding):
+    """Clients repeat even a POST if a reused connection closes without a response."""
+    def serve(s):
+        with s:
+            s.recv(65536)
+            s.sendall(b"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\nzz\r\n")
+
+    site.start_recorder(port=80, serve=serve)
+    start(site)
+    client = http.client.HTTPConnection(BALANCER, 8080, timeout=20)
+    client.request("POST", "/", headers={"Accept-Encoding": encoding})
+    response = client.getresponse()
+    assert response.status == 200
+    with pytest.raises(http.client.IncompleteRead):
+        response.read()

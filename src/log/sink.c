@@ -257,7 +257,7 @@ static size_t first_line(const char *p, size_t n)
 	return end ? (size_t)(end - p) + 1 : n;
 }
 
-/* Returns how much of the text goes into one write. Appending to a regular file is atomic at any size. */
+/* Returns how much of the text goes into one write. Appending to a local file is atomic at any size. */
 static size_t next_piece(const struct log_sink *s, const char *p, size_t n)
 {
 	if (s->kind == LOG_SINK_SYSLOG)

@@ -8,9 +8,8 @@
 #include "http/coding.h"
 
 enum {
-	ENCODER_BUSY_MAX = 64, /* in one pool, for all encodings together */
-	ENCODER_INPUT_MAX =
-		20480, /* a whole read from the server; libraries are faster in one call */
+	ENCODER_BUSY_MAX = 64,	     /* in one pool, for all encodings together */
+	ENCODER_INPUT_MAX = 20480,   /* a whole read from the server */
 	ENCODER_FLUSH_ROOM_MIN = 16, /* with less, a gzip flush can repeat its marker forever */
 	ENCODER_DEFAULT_LEVEL = 0,   /* ISA-L for gzip if the build has it, and otherwise level 4 */
 };

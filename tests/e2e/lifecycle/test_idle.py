@@ -7,6 +7,8 @@ import subprocess
 import time
 from pathlib import Path
 
+import pytest
+
 from harness.lab import BALANCER, SANITIZED, Process, wait_until
 from harness.labs.process_lab import ONE_SERVER, PLAIN
 from harness.processes import keeper_of, statuses
@@ -48,6 +50,8 @@ def assert_quiet(count_in_window, most):
 
 def test_an_idle_node_wakes_about_ten_times_a_second(site):
     balancer = start(site)
+    if "libtsan" in Path(f"/proc/{balancer.pid}/maps").read_text():
+        pytest.skip("TSan's own threads wake every 100 ms")
     folders = [Path(f"/proc/{pid}/task") for pid in (balancer.pid, keeper_of(balancer.pid))]
 
     def sleeps():
@@ -58,7 +62,7 @@ def test_an_idle_node_wakes_about_ten_times_a_second(site):
         time.sleep(WINDOW_S)
         return sum(n - before.get(thread, 0) for thread, n in sleeps().items())
 
-    assert_quiet(wake_ups, (14 + 10 * SANITIZED) * WINDOW_S)  # TSan has a thread that wakes every 100 ms
+    assert_quiet(wake_ups, (20 if SANITIZED else 14) * WINDOW_S)
 
 
 def test_an_idle_node_polls_its_files_without_starting_threads(site):

@@ -1,5 +1,5 @@
 /* Streaming gzip and zstd encoders, and a worker's pool of them. For any level and body size, an
- * encoder takes about 190 KiB with ISA-L, 280 KiB with zlib and at most 600 KiB with zstd.
+ * encoder takes about 175 KiB with ISA-L, 270 KiB with zlib and at most 600 KiB with zstd.
  * Thread: the pool's worker. */
 #ifndef DATA_MIDDLEWARE_ENCODER_H
 #define DATA_MIDDLEWARE_ENCODER_H
@@ -8,8 +8,8 @@
 #include "http/coding.h"
 
 enum {
-	ENCODER_BUSY_MAX = 64,	     /* in one pool, for all encodings together */
-	ENCODER_INPUT_MAX = 20480,   /* a whole read from the server */
+	ENCODER_BUSY_MAX = 64, /* in one pool, for all encodings together */
+	ENCODER_INPUT_MAX = 8192,
 	ENCODER_FLUSH_ROOM_MIN = 16, /* with less, a gzip flush can repeat its marker forever */
 	ENCODER_DEFAULT_LEVEL = 0,   /* ISA-L for gzip if the build has it, and otherwise level 4 */
 };

@@ -80,7 +80,7 @@ def test_short_response_is_one_record(site, certificates):
 
 
 def test_short_compressed_response_is_one_record(site, certificates):
-    body = b"<p>hello</p>" * 1500
+    body = b"<p>hello</p>" * 600
     start(site, certificates, body)
     (response,) = records(site, "http/1.1", get("http/1.1", "gzip"), lambda data: data.endswith(b"\r\n0\r\n\r\n"))
     size, _, rest = response.partition(b"\r\n\r\n")[2].partition(b"\r\n")

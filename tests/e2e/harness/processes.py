@@ -26,6 +26,13 @@ def is_running(pid):
     return False
 
 
+def is_stopped(pid):
+    """Tells whether a signal has stopped the process. A tracer's stop does not count."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        return any(thread["State"].startswith("T") for thread in statuses(Path(f"/proc/{pid}/task")))
+    return False
+
+
 def runs_program(node, program, root=Path("/")):
     """Tells whether the daemon runs this program or a copy of it. `root` has the /proc of its PID namespace."""
     pid = re.search(r"(?m)^Pid: (\d+)$", node.ask("show info"))[1]

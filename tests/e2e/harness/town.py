@@ -19,6 +19,7 @@ from string import Template
 from harness import lab
 from harness.actors import AEGISLB, Nginx
 from harness.lab import Machine, Network, Process, inside, ip, wait_until
+from harness.processes import is_stopped
 from harness.weather import Weather
 from harness.wire import read_all
 
@@ -357,7 +358,9 @@ class Town:
         try:
             for node in nodes:
                 if node.running():
-                    node.send(signal.SIGCONT)
+                    # SIGCONT would discard the stop for which LeakSanitizer waits in a node that is already exiting.
+                    if is_stopped(node.pid):
+                        node.send(signal.SIGCONT)
                     node.send(signal.SIGTERM)
             for node in nodes:
                 if node.running() and node.exit_status(20) != 0:

@@ -371,8 +371,8 @@ static void explain_http(const struct config *c, const struct snapshot *v,
 	} else if (explain_forwarding(v, l, route, &in, out).is_foreign) {
 		return;
 	} else if (in.closed_by) {
-		fprintf(out, "  the site and a container's router lack each other's guards: the "
-			     "client gets 503\n");
+		fprintf(out, "  the site and a container's router lack each other's access rules: "
+			     "the client gets 503\n");
 		return;
 	}
 	if (route == ROUTE_NONE) {

@@ -40,7 +40,7 @@ static const char usage[] =
 	"\n"
 	"  --key FILE     sign with this key (default: admin.key beside the cluster key)\n"
 	"  --dry-run      only print the changes and check them on every node\n"
-	"  --yes          do not ask before a host goes, a guard is lost or a change is undone\n"
+	"  --yes          do not ask before a host or access rule is lost or a change is undone\n"
 	"  --force        keep the revision even if a host stops working\n"
 	"  --sign-again   make a revision even if nothing changes, to replace an admin key\n"
 	"  --unencrypted  let nodes without tls.key, and so every member, read the revision\n"

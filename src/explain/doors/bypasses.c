@@ -95,27 +95,27 @@ static const char *fix_of(const struct pair *p, enum detour detour, enum evaded 
 
 	if (detour == DETOUR_REWRITE)
 		return text_eq(s->visit->path, open->path[0] ? open->path : "/")
-			       ? "repeat that guard here"
-			       : arena_printf(
-					 s->scratch, "give %s the same guard", s->visit->target);
+			       ? "repeat that access rule here"
+			       : arena_printf(s->scratch, "give %s the same access rule",
+					 s->visit->target);
 	if (detour == DETOUR_LISTENER)
-		return "add the same guard on this listener";
+		return "add the same access rule on this listener";
 	if (evaded == EVADED_BLOCK && detour == DETOUR_NONE)
 		return arena_printf(
 			s->scratch, "set priority = %d on that block", open->priority + 1);
 	if (is_same_site(p) && guard->nesting && is_narrower)
 		return arena_printf(
-			s->scratch, "set priority = %d on that guard", open->priority + 1);
+			s->scratch, "set priority = %d on that access rule", open->priority + 1);
 	if (is_narrower || (guard->match && is_whole_host(open)))
 		return !guard->nesting && lists_hosts_of(open, guard)
-			       ? "move that guard into the paths of this site"
-			       : "add that guard to the paths of this site";
+			       ? "move that access rule into the paths of this site"
+			       : "add that access rule to the paths of this site";
 	if (guard->match && !open->match)
-		return "add a copy of this entry with that match and guard";
+		return "add a copy of this entry with that match and access rule";
 	if (detour == DETOUR_NONE && !open->nesting && !guard->nesting && !guard->match &&
 		!is_whole_host(open) && lists_hosts_of(guard, open))
 		return "move this entry into the paths of that site";
-	return "repeat that guard here";
+	return "repeat that access rule here";
 }
 
 static void report(const struct pair *p, enum detour detour, enum evaded evaded)
@@ -136,8 +136,8 @@ static void report(const struct pair *p, enum detour detour, enum evaded evaded)
 	if (doors_is_router(p->guard))
 		return doors_add_visit(s, p->open, false,
 			arena_printf(s->scratch,
-				"gets past the %s in the labels of container %s; repeat that guard "
-				"for this path%s",
+				"gets past the %s in the labels of container %s; repeat that "
+				"access rule for this path%s",
 				names[evaded], doors_container(p->guard.route),
 				doors_mark_advice(p->open)));
 	doors_add_visit(s, p->open, leads_into_paths(p, detour),

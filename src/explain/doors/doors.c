@@ -96,7 +96,7 @@ static const char *proxy_mark_advice(struct way w, bool is_up_to_site)
 		return doors_mark_advice(w);
 	return is_up_to_site ? ", or set public = true on the site if this is intended"
 			     : ", or, if this is intended, set public = true on the site and here, "
-			       "and repeat the inherited guards that should stay";
+			       "and repeat the inherited access rules that should stay";
 }
 
 /* Checks the route's lists against the proxies that connect to `entrance`. */

@@ -33,10 +33,9 @@ void doors_check_slash(struct search *s, struct way guard)
 			continue;
 		return doors_add_visit(s, guard, false,
 			arena_printf(s->scratch,
-				"gets past this guard, which starts at %s/; remove that last "
-				"slash, "
-				"or give %s a route with exact = true and public = true if this is "
-				"intended",
+				"gets past this access rule, which starts at %s/; remove that "
+				"last slash, or give %s a route with exact = true and "
+				"public = true if this is intended",
 				v->target, v->target));
 	}
 }

@@ -190,7 +190,7 @@ bool doors_check_override(struct search *s, struct way router, struct way site, 
 	is_replaced = covers(site.route, router.route) && takes_requests(s, router, site, plan);
 	if (is_replaced && drops_unknown_guard(router, site)) {
 		add_override(s, router, site, host,
-			"middleware that cannot be applied and may be a guard",
+			"middleware that cannot be applied and may be an access rule",
 			"add a login or an allow list");
 		return true;
 	}
@@ -204,8 +204,8 @@ bool doors_check_override(struct search *s, struct way router, struct way site, 
 	if (!is_replaced) {
 		doors_add_visit(s, site, false,
 			arena_printf(s->scratch,
-				"gets past the ClientIP() rule of container %s; guard that path "
-				"with allow%s",
+				"gets past the ClientIP() rule of container %s; protect that "
+				"path with allow%s",
 				doors_container(router.route), doors_mark_advice(site)));
 		return true;
 	}

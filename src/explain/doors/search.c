@@ -99,7 +99,7 @@ const char *doors_mark_advice(struct way open)
 	/* In `paths`, the mark also drops the guards that the entry has now. */
 	return open.route->nesting && doors_is_guard(open)
 		       ? ", or, if this is intended, set public = true here and repeat the "
-			 "inherited guards that should stay"
+			 "inherited access rules that should stay"
 		       : ", or set public = true here if this is intended";
 }
 

@@ -72,17 +72,18 @@ static const char *why_forbidden(const struct forwarding_search *s,
 		own.route = NULL;
 	if (asks_for_certificate(&own) || !protection_is_kept(&offer->found, &own) ||
 		(is_foreign && may_evade_route(&own)))
-		return "its guards differ from those of this node, or it needs a client "
-		       "certificate";
+		return "its access rules or limits differ from those of this node, or it needs a "
+		       "client certificate";
 	if (s->starred &&
 		!protection_is_kept(&offer->found,
 			&(struct own_request){own.snapshot, own.listener, s->starred, own.in}))
 		return "it lacks an access rule of this node's route, whose path ends with /*";
 	if (protection_rewrite_may_evade(
 		    s->request->arrival.listener->routes, l->routes, &offer->found, &own))
-		return "it rewrites the path, and lacks a guard that this node has on the host";
+		return "it rewrites the path, and lacks an access rule that this node has on the "
+		       "host";
 	if (forwarding_away_bars(s, l, offer->route))
-		return "it lacks a guard that a stopped container has for the request";
+		return "it lacks an access rule that a stopped container has for the request";
 	return NULL;
 }
 

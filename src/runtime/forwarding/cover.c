@@ -44,7 +44,7 @@ static const char *why_not_served(const struct forwarding_listener *l,
 	found.n = 1;
 	found.is_complete = true;
 	if (!protection_is_kept(&found, own))
-		return "its guards differ from those of this node";
+		return "its access rules or limits differ from those of this node";
 	return same->flags & ANNOUNCED_USABLE ? NULL : forwarding_restarting;
 }
 

@@ -228,7 +228,8 @@ bool forwarding_find_offer(const struct forwarding_search *s, const struct forwa
 	if (ret->reach == FORWARDING_UNREACHABLE)
 		ret->why_void = "no common VIP or balancer leads the client there";
 	else if (ret->route->flags & ANNOUNCED_YIELDS)
-		ret->why_void = "its container lacks the guards that another node has for the host";
+		ret->why_void =
+			"its container lacks the access rules that another node has for the host";
 	else if (may_admit_excluded(s, l, &ret->found))
 		ret->why_void = "the match condition of a route on this node excludes the request";
 	return true;

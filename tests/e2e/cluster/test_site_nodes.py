@@ -261,7 +261,7 @@ def test_guards_that_differ_are_one_problem(labs):
     other, home = lab.nodes
     other.changes["routes"] = routes(route(A, on("lb-02") + 'allow = ["10.10.0.0/16"];'), B)
     lab.start()
-    await_only_problem(other, "nodes_unavailable", "lb-02: its guards differ")
+    await_only_problem(other, "nodes_unavailable", "lb-02: its access rules or limits differ")
     assert lab.get().status == 503 and is_untouched(lab, other)
 
 

@@ -50,10 +50,10 @@ BOTH, LOCKED = 'host = ["a.example.test", "b.example.test"]; ', 'path = "/admin"
 # The sites, the advice, and the sites after following it.
 FIXES = {
     "entry": (["SITE PASSWORD APP", "SITE " + TO_API], "move this entry", ["SITE PASSWORD APP" + paths(TO_API)]),
-    "other hosts": (["SITE PASSWORD APP", BOTH + TO_API], "repeat that guard here",
+    "other hosts": (["SITE PASSWORD APP", BOTH + TO_API], "repeat that access rule here",
                     ["SITE PASSWORD APP", BOTH + TO_API + "PASSWORD"]),
-    "second name": ([ADMIN, BOTH + "APP"], "move that guard into", [BOTH + "APP" + paths(LOCKED)]),
-    "no host": ([LOCKED + "APP", "SITE APP"], "add that guard to", [LOCKED + "APP", "SITE APP" + paths(LOCKED)]),
+    "second name": ([ADMIN, BOTH + "APP"], "move that access rule into", [BOTH + "APP" + paths(LOCKED)]),
+    "no host": ([LOCKED + "APP", "SITE APP"], "add that access rule to", [LOCKED + "APP", "SITE APP" + paths(LOCKED)]),
     "block": ([DOTFILES, "SITE APP"], "priority = 1", [DOTFILES + " priority = 1;", "SITE APP"]),
 }
 PUT, HOOK = 'match = { method = "PUT"; }; ', 'path = "/hook"; PUBLIC'
@@ -62,7 +62,7 @@ TO_ROOT = LOCKED + 'rewrite = { strip_prefix = "/admin"; };'
 WILDCARD = 'host = "*.example.test"; APP'
 # The same, for doors into a site with paths.
 REFUSED = {
-    "condition": (["SITE APP" + paths(WRITES, TO_API)], "add a copy of this entry with that match and guard",
+    "condition": (["SITE APP" + paths(WRITES, TO_API)], "add a copy of this entry with that match and access rule",
                   ["SITE APP" + paths(WRITES, TO_API, TO_API + WRITES)]),
     "priority": (["SITE APP" + paths(LOCKED, PUT + "priority = 2;")], "priority = 3",
                  ["SITE APP" + paths(LOCKED + "priority = 3;", PUT + "priority = 2;")]),
@@ -70,13 +70,13 @@ REFUSED = {
                             [WILDCARD + paths(DOTFILES + " priority = 1;", TO_API)]),
     "entry below a block": (["SITE APP" + paths('path = "/a"; BLOCK', 'path = "/a/b";')], "priority = 1",
                             ["SITE APP" + paths('path = "/a"; BLOCK priority = 1;', 'path = "/a/b";')]),
-    "result of a rewrite": (["SITE APP" + paths(TO_ADMIN)], "give /admin the same guard",
+    "result of a rewrite": (["SITE APP" + paths(TO_ADMIN)], "give /admin the same access rule",
                             ["SITE APP" + paths(TO_ADMIN, LOCKED)]),
-    "rewrite to the root": (["SITE APP" + paths(TO_ROOT)], "repeat that guard here",
+    "rewrite to the root": (["SITE APP" + paths(TO_ROOT)], "repeat that access rule here",
                             ["SITE APP PASSWORD" + paths(TO_ROOT)]),
     "separate entry": (["SITE PASSWORD APP" + paths(HOOK), "SITE " + TO_API], "move this entry",
                        ["SITE PASSWORD APP" + paths(HOOK, TO_API)]),
-    "same servers": ([WILDCARD + paths(LOCKED), "SITE APP"], "add that guard to",
+    "same servers": ([WILDCARD + paths(LOCKED), "SITE APP"], "add that access rule to",
                      [WILDCARD + paths(LOCKED), "SITE APP" + paths(LOCKED)]),
     "status page": (["SITE APP" + paths(STATUS)], "add auth or allow", ["SITE APP" + paths(STATUS + "VPN")]),
 }
@@ -203,7 +203,7 @@ def test_entry_that_allows_everyone_is_offered_the_mark(lab):
 
 def test_exception_from_a_guard_with_a_condition_keeps_the_password(lab):
     door, = lab.refusals("SITE APP PASSWORD" + paths(PUT + "VPN", 'path = "/up";'))
-    assert door.line == 5 and "repeat the inherited guards" in door.text
+    assert door.line == 5 and "repeat the inherited access rules" in door.text
     assert lab.load("SITE APP PASSWORD" + paths(PUT + "VPN", 'path = "/up"; PUBLIC PASSWORD')) == []
     assert [lab.replay(door, user).status for user in (None, BOB)] == [401, 200]
 

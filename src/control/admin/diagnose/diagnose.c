@@ -330,8 +330,8 @@ static bool diagnose_http(
 	}
 	if (in.closed_by) {
 		textbuf_fmt(finding(d),
-			"the site and a container's router lack each other's guards: clients of %s "
-			"get 503\n",
+			"the site and a container's router lack each other's access rules: clients "
+			"of %s get 503\n",
 			l->name);
 		return true;
 	}

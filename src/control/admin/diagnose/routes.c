@@ -24,10 +24,9 @@ void diagnose_shadowed_route(
 		route_write_name(winner, out);
 		textbuf_fmt(out,
 			" also matches, and has a higher priority (%d)\n    possible remedy: "
-			"unless that is "
-			"intended, give the specific route a higher priority; "
-			"the other route's guards then no longer apply to it, so anyone whom its "
-			"own guards admit gets in\n",
+			"unless that is intended, give the specific route a higher priority; "
+			"the other route's access rules then no longer apply to it, so anyone whom "
+			"its own rules admit gets in\n",
 			(int)winner->priority);
 		return;
 	}

@@ -7,13 +7,13 @@
 enum { LISTED_MAX = 10 };
 
 PROBLEM_KIND(open_door, PROBLEM_NOTICE,
-	"A request can [get around a guard](security.md#unprotected-routes). The text has an "
-	"example.",
+	"A request can [get around an access rule](security.md#unprotected-routes). The text has "
+	"an example.",
 	"Follow the fix in the text, or mark the route with `public = true`.");
 
 PROBLEM_KIND(guard_overridden, PROBLEM_WARNING,
 	"A site or route replaces a container's router, and "
-	"[ignores a guard in its labels](docker.md#routes-in-the-file).",
+	"[ignores an access rule in its labels](docker.md#routes-in-the-file).",
 	"Copy the label's settings to the site and reload, remove the label, or mark the site with "
 	"`public = true`.");
 

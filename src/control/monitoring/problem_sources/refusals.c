@@ -12,9 +12,9 @@
 /* A notice, because the refusal is often wanted, and any client can cause one. */
 PROBLEM_KIND(rewrite_refused, PROBLEM_NOTICE,
 	"A route can rewrite requests to a path that [another route "
-	"guards](routing.md#rewrites-and-access-rules). They get 403.",
-	"To serve them, add a route with the same guards. One with an exact path opens that path "
-	"to all its clients.");
+	"protects](routing.md#rewrites-and-access-rules). They get 403.",
+	"To serve them, add a route with the same access rules. One with an exact path opens that "
+	"path to all its clients.");
 PROBLEM_KIND(proxy_refused, PROBLEM_WARNING,
 	"A program on a balancer sent PROXY headers without a valid signature in the last 5 "
 	"minutes. A notice below 5 headers.",
@@ -35,10 +35,10 @@ static void report_rewrite(const struct config_listener *l, const char *host, co
 	else if (guard && guard->container)
 		snprintf(guardian, sizeof(guardian), "container %s", guard->container);
 	problems_add(list, &p, subject,
-		"listener %s responds with 403 if the rewrite leads to a path that %s guards: to "
-		"serve such requests, give them a route with the same guards, or define a route "
-		"with an exact path beside the guarded one, which opens that path to all clients "
-		"of the new route",
+		"listener %s responds with 403 if the rewrite leads to a path that %s protects: to "
+		"serve such requests, give them a route with the same access rules, or define a "
+		"route with an exact path beside the protected one, which opens that path to all "
+		"clients of the new route",
 		l->name, guardian);
 }
 

@@ -419,7 +419,7 @@ void announcements_report_problems(
 	if (s->detail == ANNOUNCEMENTS_HOSTS && cluster_enabled(s->deps.cluster))
 		problems_add(list, &problem_hosts_unannounced, NULL,
 			"the list of routes is too long to announce, so other nodes know only the "
-			"hosts of this node, and not its paths and guards");
+			"hosts of this node, and not its paths and access rules");
 	if (s->detail == ANNOUNCEMENTS_LISTENERS)
 		problems_add(list, &problem_hosts_unannounced, NULL,
 			"the list of hosts exceeds 2 MiB, so balancers send every name to this "

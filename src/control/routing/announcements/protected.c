@@ -374,10 +374,10 @@ static void report_barred(void *arg, const struct barred *b)
 		return;
 	r->hosts[r->n++] = host;
 	problems_add(r->list, &p, host,
-		"%s%s is closed%s, because %s %s guards it but does not serve it, and the host's "
-		"other route lacks that guard: start or remove that container; a minute after its "
-		"removal, the other route takes over without the guard; `show discovery` has the "
-		"cause",
+		"%s%s is closed%s, because %s %s protects it but does not serve it, and the "
+		"host's other route lacks that access rule: start or remove that container; a "
+		"minute after its removal, the other route takes over without the rule; "
+		"`show discovery` has the cause",
 		host, b->path, b->is_conditional ? " for some requests" : "",
 		b->node ? "a container on" : "container", b->node ? b->node : b->container);
 }

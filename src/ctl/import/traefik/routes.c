@@ -93,7 +93,7 @@ void routes_close_inexact(struct traefik *t)
 				 "query at \";\"";
 		else if (r->has_sni_wildcard && r->action && precedes_guard(t, r))
 			r->why = "its wildcard would take names with several labels from a router "
-				 "with a guard";
+				 "with an access rule";
 		else
 			continue;
 		import_report(t->im, IMPORT_DIFFERS, r->at, "router %s: %s; the router is closed",

@@ -392,28 +392,40 @@ static void print_members(
 	}
 }
 
+/* A group without a source line is the placeholder of a discovered backend. */
+static bool is_printed(struct config_reader *r, const config_setting_t *element)
+{
+	return !config_note(r, element)->is_dropped &&
+	       (config_setting_is_scalar(element) || config_setting_source_line(element) != 0);
+}
+
 static void print_list(struct config_reader *r, const config_setting_t *list, int indent, FILE *out)
 {
-	int n = config_setting_length(list);
+	int n = config_setting_length(list), n_printed = 0;
 	bool is_flat = true;
 
-	for (int i = 0; i < n; i++)
-		is_flat &= config_setting_is_scalar(config_element(list, (size_t)i));
+	for (int i = 0; i < n; i++) {
+		const config_setting_t *s = config_element(list, (size_t)i);
+
+		is_flat &= !is_printed(r, s) || config_setting_is_scalar(s);
+	}
 	fputs(is_flat ? "[" : "(\n", out);
 	for (int i = 0; i < n; i++) {
 		const config_setting_t *s = config_element(list, (size_t)i);
 
-		if (!is_flat && config_setting_source_line(s) == 0)
-			continue; /* the placeholder of a discovered backend */
-		if (config_note(r, s)->is_dropped)
+		if (!is_printed(r, s))
 			continue;
 		if (config_note(r, s)->expansion)
 			s = config_note(r, s)->expansion;
-		fprintf(out, "%*s", is_flat ? i > 0 : indent + 4, "");
+		if (n_printed++ > 0)
+			fputs(is_flat ? ", " : ",\n", out);
+		fprintf(out, "%*s", is_flat ? 0 : indent + 4, "");
 		print_value(r, s, indent + 4, out);
-		fprintf(out, "%s%s", i + 1 < n ? "," : "", is_flat ? "" : "\n");
 	}
-	fprintf(out, "%*s%c", is_flat ? 0 : indent, "", is_flat ? ']' : ')');
+	if (is_flat)
+		fputc(']', out);
+	else
+		fprintf(out, "\n%*s)", indent, "");
 }
 
 static void print_value(struct config_reader *r, const config_setting_t *s, int indent, FILE *out)

@@ -116,6 +116,12 @@ def test_short_forms_and_old_names_are_printed_in_full(tmp_path):
         assert line in text
 
 
+@pytest.mark.parametrize("first", ["", '{ host = "http://b.test"; servers = ["127.0.0.1:3000"]; },'])
+def test_the_backend_of_a_folder_leaves_no_trace(tmp_path, first):
+    (tmp_path / "a.conf").write_text(f'sites = ( {first} {{ host = "http://a.test"; files = "{tmp_path}"; }} );')
+    assert not re.search(r"[(,]\s*\)", printed(tmp_path / "a.conf").stdout)
+
+
 def test_defaults_that_follow_other_keys_are_not_pinned(tmp_path):
     text = '''dns = { min_ttl = "5m"; }; redis = { address = "redis://127.0.0.1/2"; };
         discovery = { docker = { entrypoint = "https"; socket = "docker.sock"; }; };

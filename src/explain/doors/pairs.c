@@ -9,8 +9,9 @@ struct listed {
 	const struct config_route *route;
 };
 
-/* A host's routes are listed in s->routes by their path in lower case, and by their group of servers. */
-enum { BY_PATH, BY_SERVERS, IS_LISTED };
+/* A host's routes are listed in s->routes by their path in lower case, and by their group of servers.
+ * Those with an access rule are listed by their servers a second time. */
+enum { BY_PATH, BY_SERVERS, PROTECTED_BY_SERVERS, IS_LISTED };
 
 static const struct listed *find(
 	const struct search *s, const struct config_host *h, size_t by, struct span key)
@@ -58,8 +59,11 @@ static void list_host(
 		const struct config_route *r = &l->routes[h->routes[i]];
 
 		add(s, h, BY_PATH, path_key(s, r), r);
-		for (size_t k = 0; k < config_route_n_backends(r); k++)
+		for (size_t k = 0; k < config_route_n_backends(r); k++) {
 			add(s, h, BY_SERVERS, servers_key(s, r, k), r);
+			if (doors_is_guard((struct way){l, r}))
+				add(s, h, PROTECTED_BY_SERVERS, servers_key(s, r, k), r);
+		}
 	}
 }
 
@@ -83,12 +87,13 @@ static void try_own_host(
 	struct search *s, struct way w, const char *host, const struct config_host *h)
 {
 	struct span path = path_key(s, w.route);
+	size_t by_servers = doors_is_guard(w) ? BY_SERVERS : PROTECTED_BY_SERVERS;
 
 	list_host(s, w.listener, h);
 	for (size_t n = 0; n <= path.n; n++)
 		try_list(s, w, host, find(s, h, BY_PATH, span_of(path.p, n)), n < path.n);
 	for (size_t i = 0; doors_reach_of(w) && i < config_route_n_backends(w.route); i++)
-		try_list(s, w, host, find(s, h, BY_SERVERS, servers_key(s, w.route, i)), true);
+		try_list(s, w, host, find(s, h, by_servers, servers_key(s, w.route, i)), true);
 }
 
 /* Pairs a route with the configured routes of host `at`, each as the guard. */

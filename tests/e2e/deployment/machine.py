@@ -26,7 +26,7 @@ class Machine:
         file system is on `storage`."""
         self.name, self.network, self.base, self.folder, self.shared = name, network, base, folder, shared
         self.address = f"10.10.10.{network.addresses[name]}"
-        self.cgroup = cgroup2_mount() / f"aegislb-deployment-{network.machines['switch'].holder.pid}-{name}"
+        self.cgroup = cgroup2_mount() / f"aegislb-deployment-{network.machines[name].holder.pid}-{name}"
         self.can_stall, self.container, self.init, self.storage = can_stall, None, None, None
         self.denials = set()
 

@@ -84,7 +84,8 @@ def localize(text, pem):
         if group.pop("members", None):
             group["servers"] = ['"first"', '"second"']
         if "servers" in group and not any(server in inner_addresses for server in as_list(group["servers"])):
-            group["outlier_detection"] = "false"  # with it, timing decides which server follows a failure
+            if not any(group is listener for listener in listeners):  # a listener does not have this key
+                group["outlier_detection"] = "false"  # with it, timing decides which server follows a failure
             group["servers"] = [server | {"address": local(server["address"])} if isinstance(server, dict)
                                 else local(server) for server in as_list(group["servers"])]
         if group.get("restart_wait", '"off"') != '"off"':

@@ -5,6 +5,7 @@ import http.client
 import itertools
 import re
 import ssl
+import time
 
 import pytest
 
@@ -171,6 +172,8 @@ def test_other_mistakes_that_break_a_host_do_not_last(pair, mistake):
     status, output = pair.nodes[0].apply(resolver + BROKEN[mistake])
     assert status == 1 and "www.example.org stopped working" in output, output
     assert state(pair) == before
+    assert [node.get("www")[0] for node in pair.nodes] == [200, 200]
+    time.sleep(1)  # for this long after a failed connect, a node forwards the backend's requests
     assert [node.get("www") for node in pair.nodes] == [(200, node.name) for node in pair.nodes]
 
 

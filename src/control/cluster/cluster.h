@@ -205,6 +205,10 @@ bool cluster_item_set(struct cluster *cl, uint8_t kind, struct span key, struct 
 bool cluster_item_set_until(
 	struct cluster *cl, uint8_t kind, struct span key, struct span value, struct mono until);
 
+/* Sets an item with a stamp above `stamp`, so that writes within one millisecond keep their order. */
+bool cluster_item_set_after(
+	struct cluster *cl, uint8_t kind, struct span key, struct span value, uint64_t stamp);
+
 /* Sets an item at the lowest precedence: an earlier write wins, even one that has not arrived
  * yet. */
 bool cluster_item_suggest(struct cluster *cl, uint8_t kind, struct span key, struct span value);

@@ -1,12 +1,18 @@
 /* Wraps the replicated items of lib/gossip for cluster.h. */
 #include "control/cluster/internal.h"
 
-/* Writes an item. Without the wall clock, it gets the lowest stamp that replaces the known one. */
+enum { PLAUSIBLE_LEAD_MS = 60000 };
+
+/* Writes an item. Without the wall clock, it gets the lowest stamp that replaces the known one.
+ * write->stamp is a lower bound, unless it is so far ahead that it must come from a wrong clock. */
 static bool write_item(struct cluster *cl, bool uses_clock, const struct item *write)
 {
-	struct gossip_time t = cluster_enter(cl), no_clock = {.now = t.now};
-	enum items_status status = gossip_item_set(cl->gossip, uses_clock ? t : no_clock, write);
+	struct gossip_time t = cluster_enter(cl), at = {t.now, uses_clock ? t.wall_ms : 0};
+	enum items_status status;
 
+	if (write->stamp > at.wall_ms && write->stamp - at.wall_ms < PLAUSIBLE_LEAD_MS)
+		at.wall_ms = write->stamp;
+	status = gossip_item_set(cl->gossip, at, write);
 	cluster_done(cl, t);
 	return status >= 0;
 }
@@ -20,6 +26,12 @@ bool cluster_item_set_until(
 	struct cluster *cl, uint8_t kind, struct span key, struct span value, struct mono until)
 {
 	return write_item(cl, true, &(struct item){kind, key, value, .until = until});
+}
+
+bool cluster_item_set_after(
+	struct cluster *cl, uint8_t kind, struct span key, struct span value, uint64_t stamp)
+{
+	return write_item(cl, true, &(struct item){kind, key, value, .stamp = stamp + 1});
 }
 
 bool cluster_item_suggest(struct cluster *cl, uint8_t kind, struct span key, struct span value)

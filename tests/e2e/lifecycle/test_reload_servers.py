@@ -85,16 +85,17 @@ def test_sessions_close_only_for_a_writer_that_works(database):
 
 def test_added_servers_follow_the_file_in_the_order_of_their_addition(database):
     bed = database(FIRST + UNCHECKED + servers("a"))
-    for name, port in (("z", 7003), ("y", 7004), ("x", 7004)):
-        bed.balancer.ask(f"add server db/{name} 127.0.0.1:{port}; set server db/{name} state ready")
+    added = "zyxwvutsrqponmlkjihgfedc"
+    bed.balancer.ask("; ".join(  # several of these commands run within one millisecond
+        f"add server db/{name} 127.0.0.1:7003; set server db/{name} state ready" for name in added))
     bed.reload(servers("a"), servers("b"))
 
     def order():
         return [line.split()[3] for line in bed.balancer.ask("show servers state db").splitlines()[2:] if line]
 
-    assert order() == list("bzyx") and name_of(bed.dial(8000)) == "b"
+    assert order() == ["b", *added] and name_of(bed.dial(8000)) == "b"
     with bed.upgraded():
-        assert order() == list("bzyx")
+        assert order() == ["b", *added]
 
 
 def test_unchanged_reload_moves_no_session_and_resets_no_health(database):

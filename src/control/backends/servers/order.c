@@ -50,6 +50,16 @@ void server_rank_added(struct server *srv, uint64_t stamp)
 	sort(b);
 }
 
+uint64_t backend_last_addition(const struct backend *b)
+{
+	uint64_t last = 0;
+
+	for (size_t i = 0; i < b->n_servers; i++)
+		if (b->servers[i]->rank.group == RANK_ADDED && b->servers[i]->rank.position > last)
+			last = b->servers[i]->rank.position;
+	return last;
+}
+
 void backend_renumber(struct backend *b)
 {
 	sort(b);

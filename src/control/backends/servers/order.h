@@ -10,6 +10,9 @@ void server_set_rank(struct server *srv, struct server_rank rank);
 /* Ranks and moves a server that a command has added or restored. `stamp` is 0 for a local one. */
 void server_rank_added(struct server *srv, uint64_t stamp);
 
+/* Returns the highest stamp among the servers that commands have added, or 0. */
+uint64_t backend_last_addition(const struct backend *b);
+
 /* Sorts the servers, and numbers them as a start does. */
 void backend_renumber(struct backend *b);
 

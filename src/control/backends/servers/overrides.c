@@ -613,11 +613,13 @@ static const char *store_override(
 {
 	struct override_applied here = {
 		.stamp = l->item.stamp, .origin = l->item.node, .file = l->file, .local = value};
+	uint64_t after =
+		l->attr == ATTR_SERVER && l->backend ? backend_last_addition(l->backend) : 0;
 
 	if (local)
 		return override_entry_put(t, l->key, &here) ? NULL : no_memory;
-	if (!cluster_item_set(
-		    t->deps.cluster, CLUSTER_ITEM_SERVER, span_str(l->key), span_str(value)))
+	if (!cluster_item_set_after(
+		    t->deps.cluster, CLUSTER_ITEM_SERVER, span_str(l->key), span_str(value), after))
 		return no_room;
 	read_item(t, l);
 	record_item(t, l);

@@ -77,11 +77,12 @@ static const char *why_forbidden(const struct forwarding_search *s,
 	if (s->starred &&
 		!protection_is_kept(&offer->found,
 			&(struct own_request){own.snapshot, own.listener, s->starred, own.in}))
-		return "it lacks an access rule of this node's route, whose path ends with /*";
+		return "it lacks an access rule or limit of this node's route, whose path ends "
+		       "with /*";
 	if (protection_rewrite_may_evade(
 		    s->request->arrival.listener->routes, l->routes, &offer->found, &own))
-		return "it rewrites the path, and lacks an access rule that this node has on the "
-		       "host";
+		return "it rewrites the path, and lacks an access rule or limit that this node has "
+		       "on the host";
 	if (forwarding_away_bars(s, l, offer->route))
 		return "it lacks an access rule that a stopped container has for the request";
 	return NULL;

@@ -6,6 +6,7 @@
 #include <openssl/pem.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
+#include <time.h>
 
 #define AUTO_X509 __attribute__((cleanup(free_x509))) X509 *
 
@@ -88,7 +89,7 @@ static bool set_expiry(X509 *x, const struct job *job)
 	AUTO_X509 before = job->certificate ? pki_parse_certificate(job->certificate) : NULL;
 	int days, seconds;
 
-	if (before && X509_cmp_current_time(X509_get0_notBefore(before)) > 0 &&
+	if (before && ASN1_TIME_cmp_time_t(X509_get0_notBefore(before), time(NULL)) > 0 &&
 		ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(before)) &&
 		days < LIFETIME_MAX_DAYS)
 		return X509_set1_notAfter(x, X509_get0_notAfter(before));

@@ -43,8 +43,8 @@ function failureView({failures: {failures: rows, missing, omitted}}) {
     return [
         failureTable("Failures", joined("last hour, all nodes", missing.length > 0 && `no reply from ${missing.join(", ")}`),
             rows.filter(row => !byClient(row))),
-        failureTable("Refused requests", joined("bad requests, access rules, limits and maintenance",
-            omitted > 0 && `${count(omitted)} more omitted`),
+        failureTable("Refused requests",
+            joined("bad requests, access rules, limits and maintenance", omitted > 0 && `${count(omitted)} more omitted`),
             rows.filter(byClient), 10),
     ];
 }

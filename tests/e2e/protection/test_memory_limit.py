@@ -229,8 +229,8 @@ def overload(node, protocol, case, limit_mib, factor, workers):
         needed = factor * limit_mib * MIB / each
         # Requests on one connection are cheap for the client, so they come in bursts that are larger than the limit.
         wave = int(needed / factor * (3 if each > 2 * MIB else 0.125)) + 1
-        if each > 2 * MIB:  # each of a client's 100 requests takes one of this process's 20,000 descriptors
-            wave = min(wave, 150)
+        if (protocol, case) == ("h2", "responses"):
+            wave = min(wave, 150)  # each client's 100 requests take descriptors, and this process may have only 20,000
         daemon.set_memory(f"{limit_mib}M")
         failures, checks = [], node.other.paths.count("/health")
         while sum(answered) < needed:

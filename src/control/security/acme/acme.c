@@ -197,6 +197,11 @@ static void apply(struct acme *a, enum acme_change change, bool (*publish)(struc
 		a->changes &= ~(unsigned)change;
 }
 
+void acme_serve_now(struct acme *a)
+{
+	apply(a, CHANGED_SERVED, serve_certificates);
+}
+
 static void on_pass(evutil_socket_t fd, short what, void *arg)
 {
 	struct acme *a = arg;
@@ -269,7 +274,7 @@ void acme_configure(struct acme *a)
 	import_apply(a);
 	import_replaced_files(a);
 	acme_changed(a, CHANGED_MANIFEST | CHANGED_SERVED | (was_on ? 0 : CHANGED_STORAGE));
-	apply(a, CHANGED_SERVED, serve_certificates);
+	acme_serve_now(a);
 }
 
 struct acme *acme_new(const struct acme_deps *deps)

@@ -1,7 +1,7 @@
 /* The state that the files of this folder share.
  *
  * Callbacks only change this state and call acme_changed(). One pass, in acme.c, then starts jobs
- * and updates the disk, the workers and the other nodes. */
+ * and updates the disk, the workers and the other nodes. The exception is acme_serve_now(). */
 #ifndef CONTROL_SECURITY_ACME_INTERNAL_H
 #define CONTROL_SECURITY_ACME_INTERNAL_H
 
@@ -170,6 +170,10 @@ static inline bool acme_is_older(struct mono since, uint64_t ms)
 
 /* acme.c: records changes, which may be none, and schedules a pass. */
 void acme_changed(struct acme *a, unsigned changes);
+
+/* acme.c: gives a new certificate to the workers. Call it before reporting that certificate, because a command can
+ * run before the next pass, and a script may connect as soon as the status is "valid". */
+void acme_serve_now(struct acme *a);
 
 /* --- entries.c --- */
 

@@ -218,6 +218,7 @@ static void on_certificate(struct job *job, const json_t *event)
 	third = (e->cert->not_after - e->cert->not_before) / 3;
 	if (e->obtained >= e->cert->not_after - third)
 		e->obtained += third;
+	acme_serve_now(job->acme);
 	log_notice("acme", "%s: certificate issued, valid until %s", job->name,
 		log_time((uint64_t)e->cert->not_after * 1000000, until));
 	event_log_add(job->acme->deps.event_log, "certificate for %s issued", job->name);

@@ -283,6 +283,8 @@ static bool receive_certificate(struct acme *a, struct peer *p, struct span text
 			p->name, why);
 		return false;
 	}
+	if (e->wanted.n > 0) /* the others have no status, and the pass selects them */
+		acme_serve_now(a);
 	log_notice("acme", "%s: certificate received from node %s, valid until %s", e->name,
 		p->name, log_time((uint64_t)e->cert->not_after * 1000000, until));
 	event_log_add(a->deps.event_log, "certificate for %s received from %s", e->name, p->name);

@@ -96,6 +96,15 @@ static inline const struct challenges *loop_challenges(const struct loop *loop)
 	return newest->tls ? newest->tls->challenges : NULL;
 }
 
+/* Returns the certificates and ticket keys, or NULL. It reads the newest snapshot, because a long iteration can accept
+ * a client that already knows of a new certificate. Those of another generation are for other listener slots. */
+static inline const struct snapshot_tls *loop_tls(const struct loop *loop)
+{
+	const struct snapshot *newest = qsbr_read(loop->snapshots);
+
+	return newest->generation == loop->snapshot->generation ? newest->tls : loop->snapshot->tls;
+}
+
 /* Returns the newest generation that this worker has loaded. */
 static inline const struct generation *loop_newest(const struct loop *loop)
 {

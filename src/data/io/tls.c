@@ -218,7 +218,7 @@ static void load_certificates(struct tls *t)
 
 	if (t->is_client)
 		return;
-	now = loop_snapshot(t->loop)->tls;
+	now = loop_tls(t->loop);
 	tls_renew(t);
 	conf = pins_generation(&t->loop->pins, t->pin)->listeners[t->listener]->tls;
 	t->now.certs = now && t->listener < now->n_certs ? now->certs[t->listener] : NULL;

@@ -274,8 +274,9 @@ static bool receive_certificate(struct acme *a, struct peer *p, struct span text
 		return true;
 	if (is_worse(a, p, e, text)) {
 		/* With a higher stamp, the peer fetches this node's certificate. */
-		if (!e->is_internal && e->wanted.n > 0)
-			entry_set_cert(a, e, e->cert, o->issued_ms + 1, why);
+		if (!e->is_internal && e->wanted.n > 0 &&
+			entry_set_cert(a, e, e->cert, o->issued_ms + 1, why))
+			acme_serve_now(a);
 		return false;
 	}
 	if (!entry_load(a, e, text, why)) {

@@ -50,7 +50,7 @@ void shared_report_losses(struct shared_config *sc, const struct config *next)
 		snprintf(r.summary + strlen(r.summary), sizeof(r.summary) - strlen(r.summary),
 			", and %zu more", r.n - r.n_in_summary);
 	if (r.upload && r.n > LISTED_MAX) {
-		snprintf(text, sizeof(text), "%zu more hosts go or lose an access rule",
+		snprintf(text, sizeof(text), "%zu more hosts are removed or lose an access rule",
 			r.n - LISTED_MAX);
 		shared_upload_add_loss(r.upload, text);
 	}

@@ -613,6 +613,7 @@ static const char *store_override(
 {
 	struct override_applied here = {
 		.stamp = l->item.stamp, .origin = l->item.node, .file = l->file, .local = value};
+	/* The stamp of an added server is also its position in the backend. */
 	uint64_t after =
 		l->attr == ATTR_SERVER && l->backend ? backend_last_addition(l->backend) : 0;
 

@@ -188,7 +188,7 @@ static int lacks_route_guard(const struct search *s, size_t i)
 	if (!claims_entry_counts(r) || !(s->is_same_listener || extends_to_others(s, r)) ||
 		(r->condition && (i > 0 || !s->found.is_routed) && !may_apply(r)))
 		return GUARDS_NONE;
-	if (r->flags & (ANNOUNCED_DISCOVERED | CLAIM_FROM_FLAGS))
+	if (r->flags & ANNOUNCED_DISCOVERED || s->source->has_kinds_only)
 		return s->is_same_listener || !(r->flags & ANNOUNCED_DISCOVERED)
 			       ? lacks_any_admission(s, want)
 			       : GUARDS_NONE;

@@ -6,14 +6,13 @@
 
 #include "config/protection/table.h"
 
-/* Marks an entry that was derived from the host flags of a release that announces no routes. */
-enum { CLAIM_FROM_FLAGS = 1 << 15 };
-
 struct claim_source {
 	const char *node; /* NULL: this node's configuration file */
 	const char *listener;
 	const struct route_table *table;
 	bool has_tls;
+	/* The table was derived from host flags, which name the kinds of rules but not their settings. */
+	bool has_kinds_only;
 };
 
 struct claims;

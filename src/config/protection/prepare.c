@@ -84,7 +84,9 @@ static void list_routes(struct config *c, const struct config_listener *l,
 	route_listing_run(
 		&(struct route_listing){l, l->tls ? l->tls->certs : NULL, NULL, add_entry, &p});
 	if (claims)
-		claims_add(claims, &(struct claim_source){NULL, l->name, p.table, l->tls != NULL});
+		claims_add(claims,
+			&(struct claim_source){
+				.listener = l->name, .table = p.table, .has_tls = l->tls != NULL});
 }
 
 void config_prepare_protection(struct config_reader *r, const config_setting_t *root)

@@ -10,6 +10,7 @@ from harness.doors_lab import BOB
 from harness.lab import inside, wait_until
 from harness.labs.dashboard_lab import write_users
 from harness.labs.forward_lab import A, B, C, CLIENT, forward_labs, route, routes
+from harness.labs.guards_lab import AUTH, DOMAIN, Client, Sites
 from harness.town import VIP
 
 API, ADMIN = 'path = "/api/*"; ', 'path = "/admin/*"; '
@@ -85,3 +86,17 @@ def test_the_added_redirect_takes_no_request_from_a_member(labs):
     lab.start()
     wait_until(lambda: status("printer.lan") == 200, 30, "the member's routes")
     assert status(A) == 200
+
+
+@pytest.mark.parametrize("rule, status", [(AUTH, 401), ('deny = "127.0.0.0/8";', 403)], ids=["login", "deny"])
+def test_a_container_takes_no_starred_path_from_the_rule_of_its_site(network, tmp_path, rule, status):
+    """The first node has the site. The container's allow list is no substitute for the site's rule."""
+    labels = {"http.middlewares.local.ipallowlist.sourcerange": "127.0.0.0/8"}
+    with Sites(tmp_path) as lab:
+        lab.start([f'host = "*.zone.{DOMAIN}"; servers = ["127.0.0.1:{lab.app.port}"]; {rule}'
+                   f'paths = ({{ {ADMIN} max_body = "1M"; }});'], [])
+        for node in lab.nodes:
+            node.container("x.zone", {"": ["local"]}, **labels)
+        lab.await_containers()
+        first, second = (Client("h1", node.port, node.folder).request("x.zone", "/admin/x") for node in lab.nodes)
+        assert first["status"] == status and second["status"] != 200

@@ -53,8 +53,9 @@ static struct span guards_of_flags(const struct announced_host *h, uint8_t *buf,
 	return span_of(buf, wire_written(&w));
 }
 
-/* Derives a table from the hosts if the listener announces no routes. */
-static const struct route_table *table_of(struct arena *a, const struct announced_listener *l)
+/* Derives the table from the hosts if the listener's routes were too many for its announcement. */
+static struct claim_source source_of(
+	struct arena *a, const char *node, const struct announced_listener *l)
 {
 	const struct route_table *announced =
 		route_table_new(a, announcement_part(l, ANNOUNCED_PART_ROUTES));
@@ -66,10 +67,14 @@ static const struct route_table *table_of(struct arena *a, const struct announce
 		route_table_add(
 			t, &(struct announced_route){.pattern = h.pattern,
 				   .path = "",
-				   .flags = CLAIM_FROM_FLAGS | ANNOUNCED_BACKEND |
+				   .flags = ANNOUNCED_BACKEND |
 					    (names_container(&h) ? ANNOUNCED_DISCOVERED : 0),
 				   .guards = guards_of_flags(&h, buf, sizeof(buf))});
-	return t ? t : announced;
+	return (struct claim_source){.node = arena_strdup(a, node),
+		.listener = arena_strdup(a, l->name),
+		.table = t ? t : announced,
+		.has_tls = l->flags & ANNOUNCED_TLS,
+		.has_kinds_only = !announced};
 }
 
 static uint64_t mix(uint64_t hash, struct span bytes)
@@ -113,9 +118,7 @@ static void build(void *arg)
 	for (const struct protected_member *m = all->at; m < all->at + all->n; m++)
 		for (struct wire_reader r = announcement_open(span_of(m->bytes, m->n_bytes));
 			announcement_next_listener(&r, &l);) {
-			struct claim_source source = {arena_strdup(b->arena, m->name),
-				arena_strdup(b->arena, l.name), table_of(b->arena, &l),
-				l.flags & ANNOUNCED_TLS};
+			struct claim_source source = source_of(b->arena, m->name, &l);
 
 			claims_add(b->claims, &source);
 			b->digest += m->is_self ? 0 : digest_of(&source);
@@ -297,14 +300,14 @@ static bool is_taken(const struct protected_hosts *p, const struct claim_source 
 struct span protected_filter(const struct protected_hosts *p, struct arena *a, const char *node,
 	const struct announced_listener *l)
 {
-	struct claim_source from = {node, l->name, NULL, l->flags & ANNOUNCED_TLS};
+	struct claim_source from = {0};
 	struct wire_reader r = wire_read(l->hosts);
 	struct announced_host h;
 	struct wire_writer w;
 
 	while (p->claims && !from.table && announcement_next_host(&r, &h))
 		if (names_container(&h) && claims_cover(p->claims, span_str(h.pattern)))
-			from.table = table_of(a, l);
+			from = source_of(a, node, l);
 	if (!from.table)
 		return l->hosts;
 	w = wire_write(arena_alloc(a, l->hosts.n), l->hosts.n);

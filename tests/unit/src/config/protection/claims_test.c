@@ -21,7 +21,7 @@ static struct claims *claims_of(struct arena *arena, const char *node, const cha
 	struct claims *claims = claims_new(arena);
 
 	route_table_add(table, &route);
-	claims_add(claims, &(struct claim_source){node, "web", table, true});
+	claims_add(claims, &(struct claim_source){node, "web", table, .has_tls = true});
 	return claims;
 }
 

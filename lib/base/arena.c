@@ -49,6 +49,27 @@ bool arena_try(struct arena *a, void (*fn)(void *), void *arg)
 	return true;
 }
 
+struct inner_try {
+	struct arena *arena;
+	void (*fn)(void *);
+	void *arg;
+	bool has_finished;
+};
+
+static void try_inner(void *arg)
+{
+	struct inner_try *t = arg;
+
+	t->has_finished = arena_try(t->arena, t->fn, t->arg);
+}
+
+bool arena_try_both(struct arena *a, struct arena *b, void (*fn)(void *), void *arg)
+{
+	struct inner_try t = {b, fn, arg, false};
+
+	return arena_try(a, try_inner, &t) && t.has_finished;
+}
+
 void arena_free(struct arena *a)
 {
 	if (!a)

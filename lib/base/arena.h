@@ -17,6 +17,9 @@ void arena_free(struct arena *a);  /* NULL is allowed */
  * arena whose own arena_try() was abandoned may only be freed. */
 bool arena_try(struct arena *a, void (*fn)(void *), void *arg);
 
+/* Does the same for two arenas. */
+bool arena_try_both(struct arena *a, struct arena *b, void (*fn)(void *), void *arg);
+
 /* Returns zeroed memory aligned for any type. n = 0 gives a valid pointer. */
 void *arena_alloc(struct arena *a, size_t n);
 void *arena_array(struct arena *a, size_t count, size_t size);

@@ -15,25 +15,9 @@
 
 enum { FOUND_MAX = CONFIG_QUOTED_MAX + 32 };
 
-struct attempt {
-	struct arena *scratch;
-	void (*fn)(void *);
-	void *arg;
-	bool finished;
-};
-
-static void try_with_scratch(void *arg)
-{
-	struct attempt *a = arg;
-
-	a->finished = arena_try(a->scratch, a->fn, a->arg);
-}
-
 void config_try(struct config_reader *r, void (*fn)(void *), void *arg)
 {
-	struct attempt a = {r->scratch, fn, arg, false};
-
-	if (!arena_try(r->arena, try_with_scratch, &a) || !a.finished)
+	if (!arena_try_both(r->arena, r->scratch, fn, arg))
 		config_errors_out_of_memory(r->errors);
 }
 

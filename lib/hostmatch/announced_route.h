@@ -43,7 +43,6 @@ enum announced_route_flag {
 	ANNOUNCED_YIELDS = 4096, /* a container's route that another node's protection turns off */
 	ANNOUNCED_WAITS = 8192,	 /* without a ready server, its requests wait: restart_wait */
 	ANNOUNCED_ANY_CASE = 16384, /* the path also matches in other letter cases */
-	ANNOUNCED_STAR = 32768,	    /* the path was written with a final slash and star */
 };
 
 struct announced_route {

@@ -372,7 +372,6 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 	config_expand_short_forms(r, config_root_setting(parsed));
 	config_declare_discovered(r, config_root_setting(parsed));
 	config_read_group(r, root, config_keys, c);
-	config_complete_http_listeners(r, root);
 	if (r->is_survey)
 		return;
 	config_check(r, root);
@@ -433,9 +432,7 @@ static void read_config(void *arg)
 	if (r->config->shared && !config_shared_add_revision(r, &l->shared, &l->parsed))
 		return;
 	read_parsed(r, &l->parsed);
-	if (r->errors->n_errors == 0)
-		config_shared_find_losses(r, &l->shared);
-	else if (l->shared.revision)
+	if (r->errors->n_errors > 0 && l->shared.revision)
 		config_shared_list_missing_files(r, config_root_setting(&l->parsed));
 }
 

@@ -75,6 +75,14 @@ enum config_closed_by {
 	CLOSED_BY_ENTRYPOINT, /* it is not published, and only keeps others from skipping its rules */
 };
 
+/* What has become of a `path` that ends with a slash and a star (config/routing/stars.h). */
+enum config_star {
+	STAR_NONE,
+	STAR_APPLIES,	      /* the route has `public` or an access rule of its own */
+	STAR_APPLIES_IF_SAFE, /* it has neither, and is left out if it gets past an access rule */
+	STAR_LEFT_OUT,	      /* it gets no requests, and `path` has its star again */
+};
+
 struct config_route {
 	const char **names; /* normalised; "*.x" are wildcards; none: any name */
 	size_t n_names;
@@ -88,14 +96,14 @@ struct config_route {
 	bool is_shared;	     /* it comes from a revision of a shared configuration */
 	/* mode = "http" */
 	enum config_action action;
-	const char *path; /* normalised (lib/http/path.h); "": any */
-	bool exact;	  /* the path is not a prefix */
-	bool all_endings; /* "/admin" also matches "/adminer" */
-	bool forward;	  /* its requests may go to and come from other nodes */
-	bool any_case;	  /* the path also matches in other letter cases */
-	bool is_public;	  /* being open is intended */
-	bool has_star;	  /* its path was written with a final slash and star, which are left out */
-	bool inherits_from_star; /* an entry of `paths` with an access rule from such a route */
+	const char *path;	 /* normalised (lib/http/path.h); "": any */
+	bool exact;		 /* the path is not a prefix */
+	bool all_endings;	 /* "/admin" also matches "/adminer" */
+	bool forward;		 /* its requests may go to and come from other nodes */
+	bool any_case;		 /* the path also matches in other letter cases */
+	bool is_public;		 /* being open is intended */
+	uint8_t star;		 /* enum config_star */
+	bool inherits_from_star; /* an entry of `paths` with an access rule from a starred one */
 	bool inherits_files;	 /* an entry of `paths` that serves its site's folder */
 	bool has_tls;		 /* its listener terminates TLS */
 	unsigned nesting; /* for an entry of `paths`, its distance from its site's route; else 0 */
@@ -238,9 +246,10 @@ static inline const struct config_route *config_route_site(const struct config_r
 /* Returns the path that stands for the folder of a route with `files`, without a final slash. */
 static inline struct span config_route_mount(const struct config_route *r)
 {
-	const char *path = (r->inherits_files ? config_route_site(r) : r)->path;
+	const struct config_route *owner = r->inherits_files ? config_route_site(r) : r;
+	size_t ending = owner->star == STAR_LEFT_OUT ? strlen("/*") : text_ends(owner->path, "/");
 
-	return span_of(path, strlen(path) - text_ends(path, "/"));
+	return span_of(owner->path, strlen(owner->path) - ending);
 }
 
 /* Returns the route that identifies the counters of one of r's unnamed limits. */

@@ -46,4 +46,8 @@ struct config *config_load_for_start(const char *file, struct config_report *rep
 struct config *config_load_without_revision(
 	const char *file, const char *problem, struct config_report *report);
 
+/* Sets next->shared->losses if its revision is newer than the running one. Call this once the search for
+ * unprotected routes has decided which routes apply. Returns false if out of memory. */
+bool config_shared_find_losses(struct config *next, const struct config *running);
+
 #endif

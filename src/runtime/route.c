@@ -61,6 +61,8 @@ int route_backend(const struct config_listener *listener, struct span name, int 
 
 static inline bool has_path(const struct config_route *route, struct span path)
 {
+	if (route->star == STAR_LEFT_OUT)
+		return false;
 	if (!route->path[0] && !route->exact)
 		return true;
 	return http_path_matches(path, (struct http_path_rule){span_str(route->path), route->exact,
@@ -89,8 +91,7 @@ static inline int route_among(const struct config_listener *listener, const uint
 		const struct config_route *r = &listener->routes[route];
 		enum match_result result;
 
-		if (!has_path(r, path) || config_route_lacks_container(r) ||
-			(r->has_star && in->skips_stars))
+		if (!has_path(r, path) || config_route_lacks_container(r))
 			continue;
 		if (r->priority <= floor)
 			break;
@@ -296,51 +297,16 @@ static inline int route_with_labels(const struct config_listener *listener, int 
 	return found.route;
 }
 
-/* Up to 0.6.0, a route with a starred path got no requests. It must not admit one that would otherwise meet
- * a container's guard. Nor may it give way, or a label could switch off the file's password. */
-static __attribute__((noinline)) void close_starred(const struct config_listener *listener, int at,
-	const struct config_route *starred, struct match_input *in, struct span path)
-{
-	struct candidate running = best_route(listener, at, true, in, path), without;
-
-	in->skips_stars = true;
-	without = best_route(listener, at, false, in, path);
-	in->skips_stars = false;
-	for (int depth = 0; at != HOSTMATCH_NONE && without.priority <= 0;
-		at = listener->hosts[at].next, depth++) {
-		const struct config_host *h = &listener->hosts[at];
-
-		for (size_t i = h->n_routes - h->n_discovered; i < h->n_routes; i++) {
-			const struct config_route *r = &listener->routes[h->routes[i]];
-			struct candidate router = {h->routes[i], depth, r->priority};
-			bool is_next =
-				router.route == running.route ||
-				(config_route_lacks_container(r) &&
-					r->priority > running.priority && has_path(r, path) &&
-					(!r->match ||
-						match_condition(r->match, in, path) != MATCH_NO));
-
-			if (is_next &&
-				(without.route < 0 || discovered_wins(listener, without, router)) &&
-				stand_in_is_barred(listener, starred, r, in->snapshot))
-				in->closed_by = r;
-		}
-	}
-}
-
 /* Routes one interpretation of the request's path. */
 static int route_once(
 	const struct config_listener *listener, struct match_input *in, struct span path)
 {
-	int at = hostmatch_find(listener->match, in->host), route;
+	int at = hostmatch_find(listener->match, in->host);
 	struct candidate own = best_route(listener, at, false, in, path);
 
-	if (listener->n_discovered == 0 || own.route == ROUTE_MATCH_LIMIT)
+	if (listener->n_discovered == 0 || own.route == ROUTE_MATCH_LIMIT || own.priority > 0)
 		return own.route;
-	route = own.priority > 0 ? own.route : route_with_labels(listener, at, own, in, path);
-	if (route >= 0 && listener->routes[route].has_star)
-		close_starred(listener, at, &listener->routes[route], in, path);
-	return route;
+	return route_with_labels(listener, at, own, in, path);
 }
 
 /* Routes one interpretation of the path. Returns ROUTE_BAD_PATH if a repeated or respelled header,

@@ -1,6 +1,7 @@
 /* Describes `rewrite` and `redirect_regex`. */
 #include "http/rewrite.h"
 #include "config/middleware/internal.h"
+#include "config/routing/stars.h"
 #include "http/authority.h"
 #include "http/bytes.h"
 
@@ -81,14 +82,28 @@ static const struct config_key rewrite_keys[] = {
 	{0},
 };
 
+/* In a label, the star is literal, as it is in Traefik. */
+static void remove_stars(struct config_reader *r, struct config_rewrite *rewrite)
+{
+	for (size_t i = 0; i < rewrite->strip_prefixes.n && !r->is_discovery; i++) {
+		const char **prefix = &rewrite->strip_prefixes.items[i];
+		const char *plain = config_without_star(r->arena, *prefix);
+
+		if (plain)
+			*prefix = plain[0] ? plain : "/";
+		rewrite->has_star |= plain != NULL;
+	}
+}
+
 static void read_rewrite(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	const struct config_rewrite *rewrite = to;
+	struct config_rewrite *rewrite = to;
 	size_t errors = r->errors->n_errors;
 
 	config_read_group(r, s, rewrite_keys, to);
 	if (r->errors->n_errors > errors)
 		return;
+	remove_stars(r, rewrite);
 	if (rewrite->path && rewrite->substitution.pattern)
 		config_error(r, s, "has both path and regex; remove one of them");
 	else if (rewrite->substitution.pattern || rewrite->substitution.replacement)

@@ -33,6 +33,7 @@ struct config_rewrite {
 	const char *add_prefix;
 	const char *host; /* or "{hostname}" */
 	bool verbatim;
+	bool has_star; /* one of strip_prefixes was written with a final slash and star */
 };
 
 struct config_redirect_regex {

@@ -10,7 +10,7 @@ struct announced_route route_listing_entry(const struct config_listener *l, size
 	unsigned flags =
 		(route >= l->n_routes - l->n_discovered ? ANNOUNCED_DISCOVERED : 0) |
 		(config_route_can_be_forwarded(r) ? ANNOUNCED_BACKEND : 0) |
-		(r->forward ? 0 : ANNOUNCED_NO_FORWARD) | (r->has_star ? ANNOUNCED_STAR : 0) |
+		(r->forward ? 0 : ANNOUNCED_NO_FORWARD) |
 		(r->match && r->has_private_match ? ANNOUNCED_PRIVATE_CONDITION : 0) |
 		(r->match && condition_tests_client(r->match) ? ANNOUNCED_TESTS_CLIENT : 0);
 	uint64_t condition = r->match ? r->match_digest : 0;
@@ -48,6 +48,8 @@ static void list_route(const struct route_listing *to, size_t route)
 	struct announced_route entry = route_listing_entry(to->listener, route);
 	uint8_t buf[GUARDS_BYTES_MAX];
 
+	if (r->star == STAR_LEFT_OUT)
+		return;
 	entry.guards = guards_of_route(r, to->users, buf);
 	if (r->n_names == 0)
 		to->put(to->arg, &entry, r);

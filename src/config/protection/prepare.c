@@ -89,37 +89,56 @@ static void list_routes(struct config *c, const struct config_listener *l,
 				.listener = l->name, .table = p.table, .has_tls = l->tls != NULL});
 }
 
+static void prepare_listeners(
+	struct config *c, struct arena *scratch, const struct server_set *servers)
+{
+	struct config_index *conditions = arena_alloc(c->arena, sizeof(*conditions));
+	struct claims *claims = c->discovery.socket ? claims_new(c->arena) : NULL;
+
+	conditions->arena = c->arena;
+	for (size_t i = 0; i < c->n_listeners; i++) {
+		const struct config_listener *l = &c->listeners[i];
+		struct config_protection *p = (struct config_protection *)(uintptr_t)l->protection;
+
+		p->conditions = conditions;
+		p->claims = claims;
+		p->servers = servers;
+		if (l->mode != MODE_HTTP)
+			continue;
+		list_routes(c, l, conditions, claims);
+		p->rewrites = rewrites_new(c, scratch, l, servers);
+	}
+}
+
 void config_prepare_protection(struct config_reader *r, const config_setting_t *root)
 {
 	const config_setting_t *listeners = config_setting_get_member(root, "listeners");
 	struct config *c = r->config;
 	struct config_listener *all = arena_array(c->arena, c->n_listeners, sizeof(*all));
-	struct config_index *conditions = arena_alloc(c->arena, sizeof(*conditions));
-	struct claims *claims = c->discovery.socket ? claims_new(c->arena) : NULL;
-	const struct server_set *servers = server_sets_new(c, r->scratch);
+	struct config_protection *protections =
+		arena_array(c->arena, c->n_listeners, sizeof(*protections));
 	struct config_index lists = {.arena = r->scratch};
 
-	conditions->arena = c->arena;
 	for (struct config_middleware *m = c->middleware; m; m = m->next)
 		digest_guards(c, m, &lists);
 	for (size_t i = 0; i < c->n_listeners; i++) {
-		struct config_protection *p = arena_alloc(c->arena, sizeof(*p));
 		struct config_listener *l = &all[i];
 
 		*l = c->listeners[i];
-		*p = (struct config_protection){
-			.conditions = conditions, .claims = claims, .servers = servers};
-		l->protection = p;
+		l->protection = &protections[i];
 		l->allow_digest = config_digest_networks(l->allow, l->n_allow);
 		l->deny_digest = config_digest_networks(l->deny, l->n_deny);
-		if (l->mode != MODE_HTTP)
-			continue;
-		list_routes(c, l, conditions, claims);
-		p->rewrites = rewrites_new(r, l, servers);
-		if (p->rewrites)
-			p->refused = rewrites_list_refused(r,
-				config_setting_get_member(config_element(listeners, i), "routes"),
-				p->rewrites);
 	}
 	c->listeners = all;
+	prepare_listeners(c, r->scratch, server_sets_new(c, r->scratch));
+	for (size_t i = 0; i < c->n_listeners; i++)
+		if (protections[i].rewrites)
+			protections[i].refused = rewrites_list_refused(r,
+				config_setting_get_member(config_element(listeners, i), "routes"),
+				protections[i].rewrites);
+}
+
+void config_refresh_protection(struct config *c, struct arena *scratch)
+{
+	prepare_listeners(c, scratch, c->listeners[0].protection->servers);
 }

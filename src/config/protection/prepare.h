@@ -25,4 +25,7 @@ const struct config_route *config_route_with_condition(
 /* Call this once all routes have been read without errors, including the discovered ones. */
 void config_prepare_protection(struct config_reader *r, const config_setting_t *root);
 
+/* Renews what depends on the paths of routes, after config_leave_out(). No other thread may use `c`. */
+void config_refresh_protection(struct config *c, struct arena *scratch);
+
 #endif

@@ -427,17 +427,17 @@ static void index_moved(struct rewrites *w, int host)
 	}
 }
 
-const struct rewrites *rewrites_new(
-	struct config_reader *r, const struct config_listener *l, const struct server_set *servers)
+const struct rewrites *rewrites_new(const struct config *c, struct arena *scratch,
+	const struct config_listener *l, const struct server_set *servers)
 {
-	struct arena *arena = r->config->arena;
+	struct arena *arena = c->arena;
 	bool has_guard = false, has_rewrite = false;
 	struct reach *reaches;
 	struct rewrites *w;
 
 	for (size_t i = 0; i < l->n_routes && !(has_guard && has_rewrite); i++) {
 		has_guard |= is_guarded(&l->routes[i]);
-		has_rewrite |= reach_of(r->scratch, l, &l->routes[i], NULL).is_rewritten;
+		has_rewrite |= reach_of(scratch, l, &l->routes[i], NULL).is_rewritten;
 	}
 	if (!has_guard || !has_rewrite)
 		return NULL;
@@ -445,7 +445,7 @@ const struct rewrites *rewrites_new(
 	for (size_t i = 0; i < l->n_routes; i++)
 		list_reaches(arena, l, &l->routes[i], &reaches[i]);
 	w = arena_alloc(arena, sizeof(*w));
-	*w = (struct rewrites){l, reaches, servers, r->config->n_backends, added_by(arena, l),
+	*w = (struct rewrites){l, reaches, servers, c->n_backends, added_by(arena, l),
 		.paths.arena = arena, .moved.arena = arena};
 	for (int host = 0; host < (int)l->n_hosts; host++)
 		index_paths(w, host);

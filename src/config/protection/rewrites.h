@@ -56,8 +56,8 @@ struct rewrites {
 };
 
 /* Returns NULL if the listener lacks rewrites or guarded routes. */
-const struct rewrites *rewrites_new(
-	struct config_reader *r, const struct config_listener *l, const struct server_set *servers);
+const struct rewrites *rewrites_new(const struct config *c, struct arena *scratch,
+	const struct config_listener *l, const struct server_set *servers);
 
 /* Returns the path that a route's servers get for a plain path, in `arena`. Sets *ret_missed as
  * rewritten_evades_guard() needs it. */

@@ -207,8 +207,7 @@ static void consider(struct search *s, struct hit h)
 	struct hit *best = &s->certain[is_discovered(h)];
 	enum route_test test = r->condition ? ROUTE_TEST_UNKNOWN : ROUTE_TEST_HOLDS;
 
-	if ((q->skips_discovered && is_discovered(h)) ||
-		(q->skips_stars && r->flags & ANNOUNCED_STAR) || !has_path(r, q->path) ||
+	if ((q->skips_discovered && is_discovered(h)) || !has_path(r, q->path) ||
 		!outranks(h, *best))
 		return;
 	if (r->condition && q->test)

@@ -33,7 +33,6 @@ struct route_query {
 	enum route_test (*test)(void *arg, const struct announced_route *route);
 	void *arg;
 	bool skips_discovered;
-	bool skips_stars; /* the routes with ANNOUNCED_STAR */
 };
 
 enum { ROUTE_CANDIDATES_MAX = 32 };

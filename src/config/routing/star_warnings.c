@@ -15,72 +15,6 @@ static const char *quoted_start(struct config_reader *r, const config_setting_t 
 		arena_alloc(r->scratch, CONFIG_QUOTED_MAX));
 }
 
-static void warn(struct config_reader *r, const config_setting_t *s, const char *rest)
-{
-	config_warning(r, s, "found %s, but this * is not a wildcard%s",
-		quoted_start(r, s, strlen(config_setting_get_string(s))), rest);
-}
-
-/* --- a final slash and star --- */
-
-static const char *explain(
-	struct config_reader *r, struct literal_star why, const char *line_to_write)
-{
-	static const char *const rules[] = {[RIVAL_LOGIN] = "login",
-		[RIVAL_ALLOW] = "allow list",
-		[RIVAL_DENY] = "deny list",
-		[RIVAL_CHALLENGE] = "challenge",
-		[RIVAL_REFUSAL] = "error response",
-		[RIVAL_HTTPS] = "redirect to HTTPS",
-		[RIVAL_CLIENT_CERT] = "check of client certificates",
-		[RIVAL_CONDITION] = "match condition"};
-
-	switch (why.reason) {
-	case STAR_IS_EXACT:
-		return arena_printf(r->scratch, " together with exact; remove exact, and write %s",
-			line_to_write);
-	case STAR_DUPLICATES:
-		return arena_printf(r->scratch,
-			", because the route at line %d%s has %s, which covers these requests "
-			"already; move the keys that you need there, and remove this route",
-			why.other->line, why.other->of_file, line_to_write);
-	case STAR_SKIPS_RULE:
-		return arena_printf(r->scratch,
-			", because the route would take requests away from the %s at line %d%s; if "
-			"that is intended, write %s",
-			rules[why.rule], why.other->line, why.other->of_file, line_to_write);
-	case STAR_LACKS_RULE:
-	case STAR_LACKS_LISTENER_RULE:
-		return arena_printf(r->scratch,
-			", because the route lacks the %s %s the route at line %d%s; if that is "
-			"intended, write %s",
-			rules[why.rule],
-			why.reason == STAR_LACKS_RULE ? "of" : "on the listener of",
-			why.other->line, why.other->of_file, line_to_write);
-	case STAR_MAY_SKIP_LABELS:
-		return arena_printf(r->scratch,
-			", because the route could take requests away from a login or an address "
-			"list in a container's labels; write %s",
-			line_to_write);
-	default:
-		return arena_printf(r->scratch,
-			", because it would conflict with other paths of its site; write %s",
-			line_to_write);
-	}
-}
-
-void config_warn_literal_star(
-	struct config_reader *r, const config_setting_t *s, struct literal_star why)
-{
-	const config_setting_t *key = config_member(s, "path");
-	size_t n = strlen(config_setting_get_string(key)) - strlen("/*");
-
-	warn(r, key,
-		explain(r, why, arena_printf(r->scratch, "path = %s", quoted_start(r, key, n))));
-}
-
-/* --- other stars --- */
-
 /* Returns an expression in which each star of the path matches anything. */
 static const char *expression_for(struct config_reader *r, const char *path)
 {
@@ -116,7 +50,8 @@ static void check_path(struct config_reader *r, const config_setting_t *s, bool 
 	else
 		form = arena_printf(
 			r->scratch, "path_prefix = %s", quoted_start(r, s, (size_t)(star - text)));
-	warn(r, s, arena_printf(r->scratch, "; instead, write %s", form));
+	config_warning(r, s, "found %s, but this * is not a wildcard; instead, write %s",
+		quoted_start(r, s, strlen(text)), form);
 }
 
 /* The reader has limited the depth of the tree. */

@@ -1,25 +1,21 @@
-/* Gives a path that ends with a slash and a star the meaning of the path without them
- * (doc/internals/route-selection.md#a-star-in-a-path). Up to 0.6.0, every star was literal. It stays
- * so, with a warning, where the route would open what the file protects, or where the file would no longer
- * load.
- *
- * Only the routes change. The parsed tree keeps the star, and so do default names, digests and
- * --print-config. */
+/* A path that ends with a slash and a star means the path without them
+ * (doc/internals/route-selection.md#a-star-in-a-path). Only the routes lose the star. The parsed tree keeps
+ * it, and so do default names, digests and --print-config. */
 #ifndef CONFIG_ROUTING_STARS_H
 #define CONFIG_ROUTING_STARS_H
 
 #include "config/config.h"
 #include "config/reader/reader.h"
 
-/* An HTTP listener, and its n_routes routes, which were read from `list` without errors. */
-struct config_listener_draft {
-	struct config_listener *listener;
-	const config_setting_t *list;
-	struct config_route *routes;
-};
+/* Returns the path without a final slash and star, or NULL unless that is its only star. */
+const char *config_without_star(struct arena *a, const char *path);
 
-/* Call this with all HTTP listeners, before their routes inherit from their sites. */
-void config_resolve_stars(
-	struct config_reader *r, const struct config_listener_draft *drafts, size_t n);
+/* Completes `routes`, which were read from `list` without errors and have not inherited from their sites. */
+void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
+	struct config_route *routes, size_t n);
+
+/* Keeps all requests from a starred route. Once the file has loaded, call config_refresh_protection()
+ * afterwards. */
+void config_leave_out(struct arena *a, struct config_route *route);
 
 #endif

@@ -40,10 +40,6 @@ void config_read_health(struct config_reader *r, const config_setting_t *s, void
 void config_read_http_listener(
 	struct config_reader *r, const config_setting_t *s, struct config_listener *l);
 
-/* Completes the routes of all HTTP listeners, and builds their routing tables. This needs the whole file,
- * because the meaning of a starred path depends on the other listeners. */
-void config_complete_http_listeners(struct config_reader *r, const config_setting_t *root);
-
 /* Reads an extra route for a finished listener, without adding it to the routing table. */
 void config_read_http_route(struct config_reader *r, const config_setting_t *s,
 	const struct config_listener *l, struct config_route *ret);

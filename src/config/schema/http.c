@@ -452,8 +452,9 @@ static const struct config_key listener_keys[] = {
 	{0},
 };
 
-/* Applies the listener's defaults, and returns its routes. */
-static struct config_route *complete_routes(struct config_reader *r, struct config_listener *l)
+/* Applies the listener's defaults once all of its keys have been read. */
+static void complete_routes(
+	struct config_reader *r, const config_setting_t *list, struct config_listener *l)
 {
 	struct config_route *routes =
 		arena_array(r->config->arena, l->n_routes, sizeof(*l->routes));
@@ -465,7 +466,11 @@ static struct config_route *complete_routes(struct config_reader *r, struct conf
 		complete_timeouts(&routes[i].timeouts, &l->timeouts);
 	}
 	l->routes = routes;
-	return routes;
+	if (r->errors->n_errors == 0) {
+		config_resolve_stars(r, list, routes, l->n_routes);
+		config_inherit_from_sites(r, list, l, routes);
+	}
+	config_build_hosts(r, list, l);
 }
 
 void config_read_http_route(struct config_reader *r, const config_setting_t *s,
@@ -492,30 +497,6 @@ void config_read_http_listener(
 	config_read_group(
 		r, s, config_with_middleware_keys(listener_keys, OWNER_LISTENER, keys), l);
 	follow_idle(&l->timeouts);
-}
-
-void config_complete_http_listeners(struct config_reader *r, const config_setting_t *root)
-{
-	const config_setting_t *listeners = config_member(root, "listeners");
-	struct config *c = r->config;
-	struct config_listener *all = (struct config_listener *)(uintptr_t)c->listeners;
-	struct config_listener_draft *drafts =
-		arena_array(r->scratch, c->n_listeners, sizeof(*drafts));
-	size_t n = 0;
-
-	for (size_t i = 0; i < c->n_listeners; i++) {
-		const config_setting_t *list =
-			config_member(config_element(listeners, i), "routes");
-
-		if (all[i].mode == MODE_HTTP && list)
-			drafts[n++] = (struct config_listener_draft){
-				&all[i], list, complete_routes(r, &all[i])};
-	}
-	if (r->errors->n_errors == 0)
-		config_resolve_stars(r, drafts, n);
-	for (const struct config_listener_draft *d = drafts; d < drafts + n; d++) {
-		if (r->errors->n_errors == 0)
-			config_inherit_from_sites(r, d->list, d->listener, d->routes);
-		config_build_hosts(r, d->list, d->listener);
-	}
+	if (config_member(s, "routes"))
+		complete_routes(r, config_member(s, "routes"), l);
 }

@@ -314,16 +314,34 @@ bool config_shared_add_revision(
 	return true;
 }
 
-void config_shared_find_losses(struct config_reader *r, const struct config_shared_source *s)
-{
-	struct config_shared *shared;
+struct loss_search {
+	const struct config *running;
+	struct config *next;
+	struct arena *scratch;
+};
 
-	if (!s->revision || !is_new(r, s))
-		return;
-	shared = arena_alloc(r->arena, sizeof(*shared));
-	*shared = *r->config->shared;
-	shared->losses = losses_find(r->running, r->config, r->arena, r->scratch);
-	r->config->shared = shared;
+static void find_losses(void *arg)
+{
+	struct loss_search *s = arg;
+	struct config_shared *shared = arena_alloc(s->next->arena, sizeof(*shared));
+
+	*shared = *s->next->shared;
+	shared->losses = losses_find(s->running, s->next, s->next->arena, s->scratch);
+	s->next->shared = shared;
+}
+
+bool config_shared_find_losses(struct config *next, const struct config *running)
+{
+	struct loss_search s = {running, next, NULL};
+	bool ok;
+
+	if (!next->shared || !running->shared ||
+		next->shared->header.number <= running->shared->header.number)
+		return true;
+	s.scratch = arena_try_new();
+	ok = s.scratch && arena_try_both(next->arena, s.scratch, find_losses, &s);
+	arena_free(s.scratch);
+	return ok;
 }
 
 void config_shared_source_release(struct config_shared_source *s)

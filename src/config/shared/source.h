@@ -33,9 +33,6 @@ bool config_shared_begin(struct config_reader *r, struct config_shared_source *s
 bool config_shared_add_revision(
 	struct config_reader *r, struct config_shared_source *s, config_t *parsed);
 
-/* Compares the complete r->config with the running one, if the revision is new. */
-void config_shared_find_losses(struct config_reader *r, const struct config_shared_source *s);
-
 void config_shared_source_release(struct config_shared_source *s);
 
 /* The members of the rows for `shared`, and for an element of cluster.admin_keys. */

@@ -48,6 +48,17 @@ size_t site_entry_above(const struct site *s, size_t i)
 
 /* --- checks --- */
 
+/* As with unprotected routes, a star never keeps a file from loading. */
+static void report_case(const struct site *s, const struct config_route *entry, size_t other)
+{
+	bool has_star = entry->star != STAR_NONE || s->routes[other].star != STAR_NONE;
+
+	(has_star ? config_warning : config_error)(s->reader, site_setting(s, other),
+		"differs only in letter case from the entry at line %d, whose access rules cover "
+		"both; remove one of them",
+		entry->line);
+}
+
 static void check_entry(const struct site *s, size_t i)
 {
 	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
@@ -63,10 +74,7 @@ static void check_entry(const struct site *s, size_t i)
 	for (size_t k = 1; entry->any_case && k < s->n; k++)
 		if (strcasecmp(entry->path, s->routes[k].path) == 0 &&
 			strcmp(entry->path, s->routes[k].path) != 0)
-			config_error(s->reader, site_setting(s, k),
-				"differs only in letter case from the entry at line %d, whose "
-				"access rules cover both; remove one of them",
-				entry->line);
+			report_case(s, entry, k);
 	for (size_t k = config_middleware_chain(s->listener, NULL, chain); k-- > 0;)
 		if (entry->is_public && config_has_login(chain[k]))
 			config_warning(s->reader, config_member(at, "public"),

@@ -243,6 +243,7 @@ static void keep_guards_above(
 		if (!from->protects || s->routes[at].is_public)
 			continue;
 		m = group_of(s->reader, entry);
+		entry->inherits_from_star |= s->routes[at].star != STAR_NONE;
 		for (size_t k = 0; k < config_n_types; k++)
 			if (config_middleware_types[k]->guard == GUARD_ACCESS)
 				inherit_type(s, i, m, from, k);
@@ -290,57 +291,4 @@ void config_inherit_from_sites(struct config_reader *r, const config_setting_t *
 	for (struct site s = {r, l, list, routes, 0, 0}; next_site(&s);)
 		if (s.n > 1)
 			complete_site(&s);
-}
-
-/* --- trials --- */
-
-struct trial {
-	struct site site;
-	bool *has_errors;
-};
-
-static void copy_group(struct config_reader *r, struct config_route *route)
-{
-	struct config_middleware *copy = config_middleware_new(r), *next = copy->next;
-
-	*copy = *route->middleware;
-	copy->next = next;
-	users_use(copy->auth.users);
-	route->middleware = copy;
-}
-
-static void run_trial(void *arg)
-{
-	struct trial *t = arg;
-	struct site *s = &t->site;
-
-	while (next_site(s)) {
-		size_t errors = s->reader->errors->n_errors;
-
-		for (size_t i = 0; s->n > 1 && i < s->n; i++)
-			if (s->routes[i].middleware)
-				copy_group(s->reader, &s->routes[i]);
-		if (s->n > 1)
-			complete_site(s);
-		t->has_errors[s->at] = s->reader->errors->n_errors > errors;
-	}
-}
-
-void config_try_inheritance(struct config_reader *r, const config_setting_t *list,
-	const struct config_listener *l, struct config_route *routes, bool *ret_has_errors)
-{
-	struct config *groups = arena_alloc(r->scratch, sizeof(*groups));
-	struct config_errors errors = {0};
-	struct config_reader own = *r;
-	struct config_report discarded;
-
-	own.arena = r->scratch;
-	own.config = groups;
-	own.errors = &errors;
-	if (!arena_try(r->scratch, run_trial,
-		    &(struct trial){{&own, l, list, routes, 0, 0}, ret_has_errors}))
-		config_errors_out_of_memory(r->errors);
-	config_middleware_release(groups); /* the real groups still hold the users */
-	config_errors_report(&errors, &discarded);
-	config_report_release(&discarded);
 }

@@ -9,9 +9,4 @@
 void config_inherit_from_sites(struct config_reader *r, const config_setting_t *list,
 	const struct config_listener *l, struct config_route *routes);
 
-/* Does the same for a copy of the routes, and leaves the configuration unchanged. The result lives in
- * r->scratch. In place of messages, it sets ret_has_errors[i] for each route i that is a site. */
-void config_try_inheritance(struct config_reader *r, const config_setting_t *list,
-	const struct config_listener *l, struct config_route *routes, bool *ret_has_errors);
-
 #endif

@@ -284,8 +284,13 @@ static void read_file(void *arg)
 			b->running->file, b->running, b->certs, b->discovered, &b->report);
 	if (b->revision || !b->same_file)
 		b->config = doors_check(b->config, &b->report);
-	else if (b->config)
-		doors_find(b->config, &b->report);
+	else
+		b->config = doors_find(b->config, &b->report);
+	if (b->config && b->revision && !config_shared_find_losses(b->config, b->running)) {
+		config_report_fail(&b->report, "out of memory");
+		config_free(b->config);
+		b->config = NULL;
+	}
 	if (!b->config)
 		return;
 	memory_limit_refresh(&((struct reload *)arg)->deps.load->memory);

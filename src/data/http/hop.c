@@ -207,20 +207,6 @@ bool http_hop_should_return(const struct http_exchange *x, struct span host, int
 	       forwarding_stand_in(v, l, r, forwarding_pattern(r, host), 0);
 }
 
-/* The sender has chosen the most specific route, and may not know that it is a starred one. */
-static bool star_gives_way(const struct own_request *own)
-{
-	const struct forwarding *f = forwarding_of(own->snapshot);
-	const struct forwarding_listener *l =
-		f ? forwarding_own_listener(f, own->listener->name) : NULL;
-	struct forwarding_request r = {.own = *own};
-
-	if (!l)
-		return false;
-	r.arrival = forwarding_typical_arrival(f, l, l->has_tls ? own->in->host : span_str(""));
-	return forwarding_star_gives_way(f, &r, &(struct forwarding_choice){0});
-}
-
 bool http_hop_screen(struct http_exchange *x, struct match_input *in, int route)
 {
 	const struct config_listener *l = http_exchange_listener(x);
@@ -235,8 +221,7 @@ bool http_hop_screen(struct http_exchange *x, struct match_input *in, int route)
 	if (r)
 		entry = forwarding_own_entry(l, r, in->host);
 	if (!r || !r->forward || (x->listener != x->conn->listener && !config_route_has_nodes(r)) ||
-		(uint32_t)forwarding_rank(&entry) < x->conn->hop->header.terms.rank ||
-		(r->has_star && star_gives_way(&(struct own_request){v, l, r, in}))) {
+		(uint32_t)forwarding_rank(&entry) < x->conn->hop->header.terms.rank) {
 		http_hop_decline(x, END_NO_ROUTE);
 		return true;
 	}

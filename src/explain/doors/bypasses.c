@@ -73,7 +73,7 @@ static bool leads_into_paths(const struct pair *p, enum detour detour)
 {
 	const struct config_route *site = config_route_site(p->guard.route);
 
-	return doors_has_paths(p->guard) && !doors_depends_on_star(p->guard.route) &&
+	return doors_has_paths(p->guard) && !doors_depends_on_star(p->guard) &&
 	       (detour != DETOUR_NONE || is_same_site(p) || !is_other_site(p, site) ||
 		       doors_share_servers(p->search, site, p->open.route) ||
 		       doors_share_servers(p->search, p->guard.route, p->open.route));
@@ -194,6 +194,8 @@ static bool gets_through(const struct pair *p, enum detour detour)
 		return false;
 	if (p->search->visit->sees_containers &&
 		doors_labels_intend(p->search, p->guard, p->open, p->host))
+		return false;
+	if (p->search->is_screening && doors_site_evades_too(p->search, p->guard, p->open))
 		return false;
 	report(p, detour, evaded);
 	return true;
@@ -344,8 +346,9 @@ void doors_try_pair(struct search *s, struct way guard, struct way open, const c
 {
 	struct pair p = {.search = s, .guard = guard, .open = open, .host = host};
 
-	if (guard.route == open.route || !doors_is_guard(guard) || !doors_is_candidate(open) ||
-		!may_meet(&p) || (config_route_site(open.route)->is_public && !is_same_site(&p)) ||
+	if (guard.route == open.route || !doors_examines(s, open) || !doors_is_guard(guard) ||
+		!doors_is_candidate(open) || !may_meet(&p) ||
+		(config_route_site(open.route)->is_public && !is_same_site(&p)) ||
 		doors_is_reported(s, guard, open))
 		return;
 	if (!doors_spend(s, WORK_TRY) || !doors_find_evader(guard, open, &p.client) ||

@@ -46,7 +46,7 @@ static void check_unused(struct search *s)
 	for (const struct config_middleware *m = c->middleware; m && m->name; m = m->next)
 		if (m->place.file && (config_has_login(m) || m->n_allow > 0) &&
 			config_index_find(&used, (uintptr_t)m, span_str("")) == CONFIG_INDEX_NONE)
-			doors_add(s, m->place, NULL,
+			doors_add(s, DOOR_OPEN, m->place, NULL,
 				arena_printf(s->scratch,
 					"no request meets the %s of middleware \"%s\", because "
 					"nothing uses it on this node; add middleware = [\"%s\"] "
@@ -191,23 +191,14 @@ static void check_proxies(struct search *s, struct way w,
 
 static void search_file(struct search *s)
 {
-	bool has_guard = false;
-
 	check_unused(s);
 	for (struct way w = {0}; doors_next(s->config, &w);) {
-		has_guard |= doors_is_guard(w);
 		if (doors_is_candidate(w))
 			check_status_page(s, w);
 		if (doors_has_content(w.route))
 			check_proxies(s, w, check_lists);
 	}
-	if (s->config->n_listeners > 0)
-		s->servers = s->config->listeners[0].protection->servers;
-	for (struct way w = {0};
-		has_guard && doors_next(s->config, &w) && doors_spend(s, WORK_LOOK);)
-		doors_find_bypasses(s, w);
-	for (struct way w = {0}; has_guard && doors_next(s->config, &w);)
-		doors_check_folders(s, w);
+	doors_find_ways_around(s);
 	doors_find_forgeries(s);
 	/* These are only warnings, so they come last and cannot use up the work that finds an error. */
 	for (struct way w = {0}; doors_next(s->config, &w);) {
@@ -224,6 +215,9 @@ static void search(void *arg)
 	bool is_cut_short;
 
 	s->visit = arena_alloc(s->scratch, sizeof(*s->visit));
+	if (c->n_listeners > 0)
+		s->servers = c->listeners[0].protection->servers;
+	doors_screen_stars(s);
 	search_file(s);
 	is_cut_short = !doors_spend(s, 0);
 
@@ -234,39 +228,37 @@ static void search(void *arg)
 		if (l->mode == MODE_HTTP && l->n_discovered > 0)
 			doors_find_in_labels(s, l);
 	if (is_cut_short || !doors_spend(s, 0))
-		doors_add(s, (struct config_place){.file = s->config->file, .line = 1}, NULL,
+		doors_add(s, DOOR_OPEN, (struct config_place){.file = s->config->file, .line = 1},
+			NULL,
 			"the search has reached its limit, so further ones may be unreported");
 }
 
-static void search_with_scratch(void *arg)
-{
-	struct search *s = arg;
-
-	s->is_complete = arena_try(s->scratch, search, s);
-}
-
-static void run_search(struct config *c, struct config_report *report, bool may_refuse)
+static struct config *run_search(struct config *c, struct config_report *report, bool may_refuse)
 {
 	struct search s = {
-		.config = c, .report = report, .last = &c->open_doors, .may_refuse = may_refuse};
+		.config = c, .report = report, .may_refuse = may_refuse, .is_screening = true};
 
+	if (!c)
+		return NULL;
+	s.last = &c->open_doors;
 	s.scratch = s.reported.arena = s.routes.arena = arena_try_new();
-	if (!s.scratch || !arena_try(c->arena, search_with_scratch, &s) || !s.is_complete)
-		config_report_warn(report, "out of memory while looking for open doors");
+	/* Without a complete screening, a starred route could get past an access rule. */
+	if (!s.scratch || !arena_try_both(c->arena, s.scratch, search, &s))
+		(s.is_screening ? config_report_fail : config_report_warn)(
+			report, "out of memory while looking for open doors");
 	arena_free(s.scratch);
-}
-
-struct config *doors_check(struct config *c, struct config_report *report)
-{
-	if (c)
-		run_search(c, report, true);
 	if (report->n_errors == 0)
 		return c;
 	config_free(c);
 	return NULL;
 }
 
-void doors_find(struct config *c, struct config_report *report)
+struct config *doors_check(struct config *c, struct config_report *report)
 {
-	run_search(c, report, false);
+	return run_search(c, report, true);
+}
+
+struct config *doors_find(struct config *c, struct config_report *report)
+{
+	return run_search(c, report, false);
 }

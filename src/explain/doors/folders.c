@@ -76,7 +76,7 @@ static void try_folder(struct search *s, const struct secret *secret, struct way
 		visit_set_path(s->visit, arena_printf(s->scratch, "%s/", url));
 		open.route = visit_route(s->visit, other.listener, &plan);
 	}
-	if (!open.route || open.route->files != other.route->files ||
+	if (!open.route || open.route->files != other.route->files || !doors_examines(s, open) ||
 		doors_is_reported(s, secret->guard, open) ||
 		doors_listener_is_closed(open.listener, s->visit->host) ||
 		!doors_find_evader(secret->guard, open, &s->visit->client))

@@ -17,7 +17,8 @@ struct search {
 	const struct open_door **last;
 	size_t n_doors, work;
 	bool may_refuse;
-	bool is_complete;    /* memory has sufficed */
+	bool is_screening; /* it only looks for starred routes to leave out */
+	bool has_left_out;
 	struct visit *visit; /* the request being tried */
 };
 
@@ -39,8 +40,8 @@ enum { WORK_LOOK = 1, WORK_TRY = 50 };
 bool doors_spend(struct search *s, size_t work);
 
 /* Lists a door. If `host` is not NULL, it is that of the example request. */
-struct open_door *doors_add(
-	struct search *s, struct config_place at, const char *host, const char *text);
+void doors_add(struct search *s, enum door_kind kind, struct config_place at, const char *host,
+	const char *text);
 
 /* Lists a door at `open`, with s->visit as the subject of `predicate`. A file that a release has loaded must
  * keep loading, so a new kind of door cannot be an error. */
@@ -50,9 +51,12 @@ void doors_add_visit(struct search *s, struct way open, bool is_error, const cha
 bool doors_is_reported(const struct search *s, struct way guard, struct way open);
 void doors_mark_reported(struct search *s, struct way guard, struct way open);
 
-/* Tests whether a final star in a path affects the route. Up to 0.6.0 that star was literal, and hid the
- * route's doors, so they cannot be errors. */
-bool doors_depends_on_star(const struct config_route *r);
+/* Tests whether a final star affects the route's path, rules or rewrite. Its doors are then never errors,
+ * because a stored revision can have them, and cannot be edited. */
+bool doors_depends_on_star(struct way w);
+
+/* Tests whether this pass of the search looks at the doors through a route. */
+bool doors_examines(const struct search *s, struct way open);
 
 /* Tests whether the route is a site with `paths`, or one of its entries. */
 bool doors_has_paths(struct way w);
@@ -146,8 +150,20 @@ void doors_try_pair(struct search *s, struct way guard, struct way open, const c
 
 /* --- pairs.c --- */
 
-/* Lists the routes that take requests which the guard of another is meant for. */
-void doors_find_bypasses(struct search *s, struct way w);
+/* Lists the routes that take requests which the guard of another is meant for, or that serve its files. */
+void doors_find_ways_around(struct search *s);
+
+/* --- stars.c --- */
+
+/* Leaves out the starred routes that must not apply, and then clears s->is_screening. */
+void doors_screen_stars(struct search *s);
+
+/* The screening calls this in place of listing a door, which `text` describes. */
+void doors_leave_out(struct search *s, struct way open, const char *text);
+
+/* Tests whether the site of an entry would bring s->visit past the guard to the same servers without that
+ * entry. Leaving the entry out would then protect nothing. */
+bool doors_site_evades_too(const struct search *s, struct way guard, struct way open);
 
 /* --- folders.c --- */
 

@@ -148,47 +148,6 @@ static void try_narrower_hosts(struct search *s, struct way router, const struct
 				try_site(s, router, w, w.route->names[i], siblings);
 }
 
-/* Lists a starred route whose requests get 503, because it lacks a guard of the router. */
-static void try_starred(struct search *s, struct way router, const struct config_route *starred)
-{
-	struct visit_plan plan = {.client = visit_stranger, .routes = {starred, router.route}};
-	const struct config_listener *l = router.listener;
-
-	for (size_t i = 0; i == 0 || i < starred->n_names; i++) {
-		const char *own = starred->n_names > 0 ? starred->names[i] : NULL;
-
-		plan.host = doors_has_host(router.route, own) ? own : host_of(router.route);
-		for (unsigned n = 0; doors_has_host(starred, plan.host) &&
-				     doors_spend(s, WORK_TRY) && visit_make(s->visit, &plan, n);
-			n++) {
-			struct match_input in = visit_input(s->visit, l);
-
-			if (route_find(l, &in, &(size_t){0}) == starred - l->routes &&
-				in.closed_by == router.route)
-				return doors_add_visit(s, (struct way){l, starred}, false,
-					arena_printf(s->scratch,
-						"gets 503, because a path that ends with /* must "
-						"not skip the access rules in the labels of "
-						"container %s; repeat them here, or write path = "
-						"\"%s\" to replace them",
-						doors_container(router.route),
-						starred->path[0] ? starred->path : "/"));
-		}
-	}
-}
-
-static void try_starred_routes(struct search *s, const struct config_listener *l)
-{
-	const struct config_route *routers = l->routes + l->n_routes - l->n_discovered;
-
-	for (const struct config_route *own = l->routes; own < routers; own++)
-		for (size_t i = 0; own->has_star && !own->private_path && i < l->n_discovered &&
-				   doors_spend(s, WORK_LOOK);
-			i++)
-			if (config_route_is_protected(&routers[i]))
-				try_starred(s, (struct way){l, &routers[i]}, own);
-}
-
 void doors_find_in_labels(struct search *s, const struct config_listener *l)
 {
 	const struct config *c = s->config;
@@ -215,5 +174,4 @@ void doors_find_in_labels(struct search *s, const struct config_listener *l)
 				try_wider_hosts(s, router, &c->listeners[k], siblings);
 		try_narrower_hosts(s, router, siblings);
 	}
-	try_starred_routes(s, l);
 }

@@ -166,15 +166,13 @@ static bool covers(const struct config_route *site, const struct config_route *r
 static void add_override(struct search *s, struct way router, struct way site, const char *host,
 	const char *ignored, const char *fix)
 {
-	struct open_door *door = doors_add(s,
+	doors_add(s, DOOR_OVERRIDE,
 		(struct config_place){.file = site.route->file, .line = (unsigned)site.route->line},
 		host ? host : "*",
 		arena_printf(s->scratch,
 			"this route replaces a router of container %s, and ignores %s; %s here and "
 			"reload, or remove the label%s",
 			doors_container(router.route), ignored, fix, doors_mark_advice(site)));
-
-	door->is_override = true;
 }
 
 bool doors_check_override(struct search *s, struct way router, struct way site, const char *host)

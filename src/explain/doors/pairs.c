@@ -128,7 +128,7 @@ static void try_www(struct search *s, struct way w, const char *host)
 		try_host(s, w, host, w.listener, at);
 }
 
-void doors_find_bypasses(struct search *s, struct way w)
+static void find_bypasses(struct search *s, struct way w)
 {
 	const struct config *c = s->config;
 
@@ -143,4 +143,17 @@ void doors_find_bypasses(struct search *s, struct way w)
 		if (host && doors_is_guard(w))
 			try_www(s, w, host);
 	}
+}
+
+void doors_find_ways_around(struct search *s)
+{
+	bool has_guard = false;
+
+	for (struct way w = {0}; doors_next(s->config, &w);)
+		has_guard |= doors_is_guard(w);
+	for (struct way w = {0};
+		has_guard && doors_next(s->config, &w) && doors_spend(s, WORK_LOOK);)
+		find_bypasses(s, w);
+	for (struct way w = {0}; has_guard && doors_next(s->config, &w);)
+		doors_check_folders(s, w);
 }

@@ -34,8 +34,8 @@ bool doors_spend(struct search *s, size_t work)
 	       s->n_doors < DOORS_MAX;
 }
 
-struct open_door *doors_add(
-	struct search *s, struct config_place at, const char *host, const char *text)
+void doors_add(struct search *s, enum door_kind kind, struct config_place at, const char *host,
+	const char *text)
 {
 	struct arena *arena = s->config->arena;
 	struct open_door *door = arena_alloc(arena, sizeof(*door));
@@ -43,12 +43,12 @@ struct open_door *doors_add(
 	door->place = arena_printf(arena, "%s:%u", at.file, at.line);
 	door->host = host ? arena_strdup(arena, host) : NULL;
 	door->text = arena_strdup(arena, text);
+	door->kind = kind;
 	*s->last = door;
 	s->last = &door->next;
-	s->n_doors++;
-	config_report_warn(
-		s->report, arena_printf(s->scratch, "%s: open door: %s", door->place, text));
-	return door;
+	s->n_doors += kind != DOOR_LEFT_OUT; /* the screening must not stop at DOORS_MAX */
+	config_report_warn(s->report, arena_printf(s->scratch, "%s: %s%s", door->place,
+					      kind == DOOR_LEFT_OUT ? "" : "open door: ", text));
 }
 
 void doors_add_visit(struct search *s, struct way open, bool is_error, const char *predicate)
@@ -57,10 +57,10 @@ void doors_add_visit(struct search *s, struct way open, bool is_error, const cha
 	const char *text = arena_printf(s->scratch, "%s %s",
 		visit_describe(s->visit, open.listener, s->scratch), predicate);
 
-	if (!is_error || !s->may_refuse || doors_depends_on_star(open.route)) {
-		doors_add(s, at, s->visit->host, text);
-		return;
-	}
+	if (s->is_screening)
+		return doors_leave_out(s, open, text);
+	if (!is_error || !s->may_refuse || doors_depends_on_star(open))
+		return doors_add(s, DOOR_OPEN, at, s->visit->host, text);
 	s->n_doors++;
 	config_report_fail(s->report,
 		arena_printf(s->scratch, "%s:%u: open door: %s", at.file, at.line, text));
@@ -82,9 +82,19 @@ void doors_mark_reported(struct search *s, struct way guard, struct way open)
 	config_index_add(&s->reported, (uintptr_t)guard.route, span_of(id, sizeof(*id)), 0);
 }
 
-bool doors_depends_on_star(const struct config_route *r)
+bool doors_depends_on_star(struct way w)
 {
-	return r->has_star || r->inherits_from_star;
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+
+	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;)
+		if (chain[i]->rewrite.has_star)
+			return true;
+	return w.route->star != STAR_NONE || w.route->inherits_from_star;
+}
+
+bool doors_examines(const struct search *s, struct way open)
+{
+	return !s->is_screening || open.route->star == STAR_APPLIES_IF_SAFE;
 }
 
 bool doors_has_paths(struct way w)

@@ -9,7 +9,6 @@
 #include "runtime/forwarding/nodes.h"
 #include "runtime/forwarding/owner.h"
 #include "runtime/forwarding/rank.h"
-#include "runtime/forwarding/stars.h"
 #include "runtime/route.h"
 
 /* --- the nodes that may serve the request --- */
@@ -74,11 +73,6 @@ static const char *why_forbidden(const struct forwarding_search *s,
 		(is_foreign && may_evade_route(&own)))
 		return "its access rules or limits differ from those of this node, or it needs a "
 		       "client certificate";
-	if (s->starred &&
-		!protection_is_kept(&offer->found,
-			&(struct own_request){own.snapshot, own.listener, s->starred, own.in}))
-		return "it lacks an access rule or limit of this node's route, whose path ends "
-		       "with /*";
 	if (protection_rewrite_may_evade(
 		    s->request->arrival.listener->routes, l->routes, &offer->found, &own))
 		return "it rewrites the path, and lacks an access rule or limit that this node has "
@@ -328,34 +322,11 @@ static struct forwarding_choice choose_during_restart(
 	return successor;
 }
 
-__attribute__((noinline)) bool forwarding_star_gives_way(const struct forwarding *f,
-	const struct forwarding_request *request, struct forwarding_choice *ret)
-{
-	struct forwarding_request r;
-	struct forwarding_search s = {.table = f, .request = &r, .starred = request->own.route};
-	uint8_t normal[HTTP_HEAD_MAX];
-	struct match_input in;
-	bool is_normal;
-
-	if (!request->arrival.listener)
-		return false;
-	r = without_fallback(forwarding_without_stars(request, &in));
-	is_normal = set_path(&s, normal);
-	if (!forwarding_star_skips_rule(&s))
-		return false;
-	*ret = is_normal ? choose(&s) : (struct forwarding_choice){0};
-	ret->is_foreign = true;
-	return true;
-}
-
 struct forwarding_choice forwarding_choose(
 	const struct forwarding *f, const struct forwarding_request *r)
 {
 	const struct own_request *own = &r->own;
-	struct forwarding_choice choice;
 
-	if (own->route && own->route->has_star && forwarding_star_gives_way(f, r, &choice))
-		return choice;
 	if (!own->route || !config_route_lacks_container(own->route))
 		return choose_for(f, r, NULL);
 	return forwarding_route_may_wait(own->snapshot, generation_of(own), own->route)

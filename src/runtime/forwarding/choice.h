@@ -46,11 +46,6 @@ struct forwarding_choice {
 struct forwarding_choice forwarding_choose(
 	const struct forwarding *f, const struct forwarding_request *r);
 
-/* Tests whether the request's route, which has `has_star`, must not serve it (stars.h). If so, sets *ret to
- * the result of forwarding_choose(). */
-bool forwarding_star_gives_way(const struct forwarding *f, const struct forwarding_request *r,
-	struct forwarding_choice *ret);
-
 /* Returns why a node with this reach gets no requests now, or NULL. */
 const char *forwarding_why_unavailable(
 	const struct forwarding_node *node, enum forwarding_reach reach);

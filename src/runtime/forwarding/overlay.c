@@ -13,8 +13,7 @@ struct comparison {
 	const struct config_listener *conf;
 	const struct forwarding_listener *own;
 	struct forwarding_overlay result;
-	size_t room;	       /* in result.foreign */
-	bool has_other_routes; /* a member may get requests that a starred route matches */
+	size_t room; /* in result.foreign */
 };
 
 /* Tests whether the table has the same route, for at least the same paths. */
@@ -91,20 +90,6 @@ static void compare_away(struct comparison *c, const struct forwarding_listener 
 	}
 }
 
-/* Tests whether a member's route is this node's too, also if starred routes do not count. */
-static bool is_shared(const struct comparison *c, const struct announced_route *r)
-{
-	return has_route(c->own->routes, r) && !forwarding_leaves_out(r, c->own->node->name) &&
-	       !(route_table_same(c->own->routes, r)->flags & ANNOUNCED_STAR);
-}
-
-static void mark_starred(struct comparison *c)
-{
-	for (size_t i = 0; i < c->conf->n_routes; i++)
-		if (c->conf->routes[i].has_star)
-			c->result.has_contested = c->result.is_contested[i] = true;
-}
-
 /* Visits either the routes that can be served, or the others. */
 static void compare(struct comparison *c, const struct forwarding_listener *l, bool is_down)
 {
@@ -113,8 +98,6 @@ static void compare(struct comparison *c, const struct forwarding_listener *l, b
 	while ((r = route_table_next(l->routes, r)) != NULL) {
 		struct span host = span_str(r->pattern + (r->pattern[0] == '*'));
 
-		if (!is_down && !(r->flags & (ANNOUNCED_HOST_GUARDS | ANNOUNCED_STAR)))
-			c->has_other_routes |= !is_shared(c, r);
 		if (!is_down && forwarding_leaves_out(r, c->own->node->name))
 			mark_left_out(c, host);
 		if (r->flags & ANNOUNCED_HOST_GUARDS ||
@@ -127,7 +110,6 @@ static void compare(struct comparison *c, const struct forwarding_listener *l, b
 			forwarding_may_reach(c->table, c->own, l, host))
 			add_foreign(c, r->pattern, is_down && !route_names_host(c->conf, host));
 	}
-	c->has_other_routes |= l->away != NULL;
 	if (is_down && l->away)
 		compare_away(c, l);
 }
@@ -163,8 +145,6 @@ struct forwarding_overlay forwarding_overlay_new(
 			if (!l->node->is_self && l->routes && l->has_tls == c.own->has_tls &&
 				forwarding_are_siblings(f, c.own, l))
 				compare(&c, l, is_down);
-	if (c.has_other_routes)
-		mark_starred(&c);
 	c.result.named = c.own && own->outer ? hostmatch_new(a) : NULL;
 	for (size_t i = 0; c.result.named && i < f->n_listeners; i++)
 		if (!f->listeners[i].node->is_self && f->listeners[i].routes)

@@ -45,11 +45,8 @@ static enum route_test test_route(void *arg, const struct announced_route *r)
 void forwarding_look_up(const struct forwarding_search *s, const struct route_table *t,
 	struct route_candidates *ret)
 {
-	const struct match_input *in = s->request->own.in;
-
 	route_table_find(t,
-		&(struct route_query){
-			in->host, s->path, test_route, &s, .skips_stars = in->skips_stars},
+		&(struct route_query){s->request->own.in->host, s->path, test_route, .arg = &s},
 		ret);
 }
 

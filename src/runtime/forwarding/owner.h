@@ -5,15 +5,13 @@
 
 #include "runtime/forwarding/choice.h"
 
-/* Set the first five members, and call forwarding_find_owner(). */
+/* Set the first four members, and call forwarding_find_owner(). */
 struct forwarding_search {
 	const struct forwarding *table;
 	const struct forwarding_request *request;
 	struct span path; /* normalized */
 	/* This node's route if its containers are away, or NULL. request->own.route is then the next best. */
 	const struct config_route *away;
-	/* This node's route if it must give way (stars.h), or NULL. request->own.route is then the next best. */
-	const struct config_route *starred;
 
 	struct announced_route own;	     /* describes request->own.route, if that is set */
 	const struct announced_route *owner; /* &own, another node's route, or NULL */

@@ -1,4 +1,4 @@
-"""A starred path, and the redirect beside plain routes, leave other members the requests that they had with 0.6.0."""
+"""Starred paths in a cluster, and the redirect that is added beside plain routes."""
 
 import contextlib
 import http.client
@@ -11,7 +11,6 @@ from harness.lab import inside, wait_until
 from harness.labs.dashboard_lab import write_users
 from harness.labs.forward_lab import A, B, C, CLIENT, forward_labs, route, routes
 from harness.labs.guards_lab import AUTH, DOMAIN, Client, Sites
-from harness.town import VIP
 
 API, ADMIN = 'path = "/api/*"; ', 'path = "/admin/*"; '
 PASSWORD = 'auth = { users = "USERS"; }; '
@@ -37,35 +36,13 @@ def results(lab, host, path, **options):
     return [lab.get(host, path, headers=headers, **options).result for headers in ((), BOB.items())]
 
 
-@pytest.mark.parametrize("released", [(), (1,)], ids=["current", "released"])
-def test_a_starred_route_takes_no_request_from_the_login_of_a_member(labs, released):
-    lab = start_with(labs(),
-                     [route(A, API), route(A, ADMIN + f'allow = "{CLIENT}";'), route(B, API), route(C, API)],
-                     [route(A, PASSWORD), B, route(C, 'path = "/api"; ' + PASSWORD)], released=released)
-    first, second = lab.nodes
-    assert results(lab, A, "/api/x") == results(lab, C, "/api/x") == [401, second.name]
-    assert results(lab, A, "/admin/x") == [503, 503]
-    assert results(lab, B, "/api/x") == [first.name] * 2
-    lab.town.wait_owner().move(VIP, second.name)
-    lab.town.wait_owner(but=first.name)
-    assert results(lab, A, "/api/x") == [401, 503]
-    second.end()
-    lab.town.wait_owner(but=second.name)
-    assert results(lab, A, "/api/x") == [503, 503]
-    assert not lab.applications[first.name, A].requests
+def test_a_member_forwards_to_a_starred_route_unless_it_is_left_out(labs):
+    lab = start_with(labs(), [B], [route(A, API), route(C, PASSWORD), route(C, API)])
+    assert lab.get(A, "/api/x").result == lab.nodes[1].name
+    assert results(lab, C, "/api/x") == [401, lab.nodes[1].name]
 
 
-@pytest.mark.parametrize("released", [(), (0,)], ids=["current", "released"])
-def test_a_third_node_does_not_forward_past_that_login(labs, released):
-    lab = labs(nodes=3)
-    lab.nodes[2].changes["vips"] = lab.nodes[0].changes["vips"]
-    start_with(lab, [B], [route(A, API), route(C, API)], [route(A, PASSWORD)], released=released)
-    assert lab.get(C, "/api/x").result == lab.nodes[1].name
-    assert lab.get(A, "/api/x").status == 503
-    assert not lab.applications[lab.nodes[1].name, A].requests
-
-
-@pytest.mark.parametrize("released", [(), (1,)], ids=["current", "released"])
+@pytest.mark.parametrize("released", [(), (0,), (1,)], ids=["current", "released_owner", "released_standby"])
 def test_nodes_with_one_file_serve_their_starred_routes(labs, released):
     file = [route(A, f'allow = "10.0.0.0/8"; paths = ({{ {ADMIN} {PASSWORD} allow = "{CLIENT}"; }});')]
     lab = start_with(labs(), file, file, released=released)

@@ -1,13 +1,16 @@
-"""A path that ends with /* means the path without it, unless that would open what the file protects."""
+"""A path that ends with /* means the path without it, unless the route would get past an access rule by accident."""
 
+import json
 import re
 import resource
+from base64 import b64encode
 
 import pytest
 
 from harness.doors_lab import BOB, INSIDER, DoorsLab, entries, paths
 from harness.lab import wait_until
-from harness.labs.discovery_lab import HASH, router
+from harness.labs.dashboard_lab import write_users
+from harness.labs.discovery_lab import router
 from harness.peers.docker_mock import Docker
 
 ADMIN, API = 'path = "/admin/*"; ', 'path = "/api/*"; '
@@ -22,7 +25,16 @@ def lab(network, tmp_path_factory):
 
 
 def star_warnings(lab):
-    return re.findall(r"this \* is not a wildcard(.*)", lab.run("-c").stderr)
+    return re.findall(r"(?:this \* is not a wildcard|means the same path|despite the \*)(.*)", lab.run("-c").stderr)
+
+
+def left_out(lab):
+    """Returns the line and the text of each problem. -c and `show routes` must agree with them."""
+    listed = json.loads(lab.daemon.ask("show problems json"))["problems"]
+    problems = [p for p in listed if p["kind"] == "route_left_out"]
+    assert all(f"{p['subject']}: {p['text']}" in lab.run("-c").stderr for p in problems)
+    assert bool(problems) == ("-> left out" in lab.daemon.ask("show routes")) == ("left out" in lab.run("-c").stderr)
+    return {int(p["subject"].rpartition(":")[2]): p["text"] for p in problems}
 
 
 @pytest.mark.parametrize("sites, https", [
@@ -47,60 +59,89 @@ def test_a_route_that_keeps_the_rules_gets_the_requests(lab):
     assert lab.statuses("/api/x /admin/x", client=INSIDER) == [401, 403]
 
 
+def test_the_password_of_a_starred_entry_replaces_that_of_its_site(lab):
+    (lab.folder / "admins").mkdir()
+    write_users(lab.folder / "admins", "ann", password="secret")
+    lab.load("SITE APP PASSWORD" + paths(ADMIN + 'auth = { users = "admins/users"; };'))
+    assert lab.run("-c").stderr == "" and lab.statuses("/ /admin /admin/x", BOB) == [200, 401, 401]
+    assert lab.statuses("/ /admin/x", {"Authorization": "Basic " + b64encode(b"ann:secret").decode()}) == [401, 200]
+
+
+@pytest.mark.parametrize("prefix, sent", [("/api/*", "/x"), ("/*", "/api/x"), ("/api/%2A", "/api/x")])
+def test_strip_prefix_ignores_a_final_star(lab, prefix, sent):
+    lab.load("SITE APP" + paths(API + f'API rewrite = {{ strip_prefix = "{prefix}"; }};'))
+    assert lab.visit("/api/x").seen["target"] == sent
+
+
+@pytest.mark.parametrize("sites, request_", [
+    (["SITE APP PASSWORD" + paths(API + "API PUBLIC")], {}),
+    (["SITE APP PASSWORD", "SITE API PUBLIC " + API], {}),
+    (["SITE APP VPN", "SITE API PASSWORD " + API], {"headers": BOB}),
+    (["SITE APP VPN" + paths(API + 'API allow = "198.51.100.0/24";')], {}),
+    (["SITE BLOCK" + paths(API + "API")], {}),
+    ([WILDCARD + "APP PASSWORD", "SITE APP PUBLIC", "SITE API " + API], {}),
+    ([WILDCARD + "API PASSWORD", "SITE API" + paths(API + 'max_body = "1M";')], {}),
+], ids=["public_entry", "public_site", "password", "allow", "default_response", "wildcard", "like_its_site"])
+def test_a_route_takes_effect_as_written(lab, sites, request_):
+    lab.load(*sites)
+    assert left_out(lab) == {} and lab.visit("/api/x", **request_).seen["application"] == "API"
+
+
 @pytest.mark.parametrize("sites, rule, status", [
-    (["SITE APP PASSWORD" + paths(API + "PUBLIC")], "login", 401),
-    (["SITE APP SSO", "SITE API PASSWORD " + API], "login", 200),
-    (["SITE APP VPN", "SITE API PASSWORD " + API], "allow list", 403),
-    (["SITE APP VPN" + paths(API + 'allow = "198.51.100.0/24";')], "allow list", 403),
+    (["SITE APP PASSWORD", "SITE API " + API], "login", 401),
+    (["SITE APP VPN", 'SITE API max_body = "1M"; ' + API], "allow list", 403),
     (['SITE APP deny = "198.51.100.0/24";', "SITE API " + API], "deny list", 403),
-    (["SITE APP challenge = { requests = 0; };" + paths(API + "PUBLIC")], "challenge", 429),
-    (["SITE BLOCK" + paths(API + "API")], "error response", 403),
+    (['SITE BLOCK path = "/api/x";', "SITE API priority = 1; " + API], "block", 403),
     ([WILDCARD + "APP PASSWORD", "SITE API " + API], "login", 401),
     (["SITE APP PASSWORD", WILDCARD + "API priority = 1; " + API], "login", 401),
-    (['SITE APP PASSWORD path = "/api/x";', "SITE API priority = 1; " + API], "login", 401),
     (['SITE APP PASSWORD match = { method = "GET"; };', "SITE API " + API], "login", 401),
-], ids=["public", "forward_auth", "allow", "wider_allow", "deny", "challenge", "refusal", "wildcard",
-        "from_wildcard", "priority", "condition"])
-def test_a_route_that_would_skip_a_rule_stays_literal(lab, sites, rule, status):
-    lab.load(*sites)
-    assert star_warnings(lab) == [f', because the route would take requests away from the {rule} at line 3; '
-                                  'if that is intended, write path = "/api"']
-    assert lab.visit("/api/x").status == status
+    ([WILDCARD + "APP PASSWORD", 'SITE APP path = "/*";'], "login", 401),
+], ids=["login", "allow", "deny", "block", "wildcard", "from_wildcard", "condition", "whole_host"])
+def test_a_route_that_would_get_past_a_rule_is_left_out(lab, sites, rule, status):
+    assert lab.load(*sites) == []
+    text = left_out(lab)[4]
+    assert f"gets past the {rule} at line 3" in text and "public = true" in text
+    assert lab.statuses("/api/x") == [status]
+    assert "API" not in [lab.visit(path, BOB, INSIDER).seen.get("application") for path in ("/api/x", "/api/*")]
 
 
-def test_a_route_does_not_replace_the_redirect_to_https(lab):
-    lab.load("SITE APP PASSWORD", http="routes = " + entries('redirect = { scheme = "https"; };', API + "API"))
-    assert "the redirect to HTTPS" in star_warnings(lab)[0]
-    assert lab.visit("/api/x", tls=False).status == 301
+def test_a_route_below_one_that_is_left_out_is_left_out_too(lab):
+    lab.load("SITE APP PASSWORD", 'SITE API path = "/api/x/*";', "SITE API priority = 1; " + API)
+    assert set(left_out(lab)) == {4, 5} and lab.statuses("/api /api/x/y") == [401, 401]
 
 
-@pytest.mark.parametrize("guarded, https, route, rule", [
-    ("SITE APP PASSWORD", "", 'SITE APP path = "/*";', "login"),
-    ("SITE APP PASSWORD", "", "APP " + API, "login"),
-    (WILDCARD + "APP VPN " + API, "", "SITE APP " + API, "allow list"),
-    ("SITE APP " + INSIDE, "", "SITE APP " + API, "match condition"),
-    ("SITE APP", "PASSWORD", "SITE APP " + API, "login"),
-    ("SITE APP", "VPN", "SITE APP " + API, "allow list"),
-    ("SITE APP PASSWORD", "", "SITE API" + paths(API + "APP"), "login"),
-], ids=["whole", "any_host", "starred", "condition", "listener_login", "listener_allow", "entry"])
-def test_a_route_on_another_listener_is_no_way_around_a_rule(lab, guarded, https, route, rule):
-    """With trusted_proxies, the listener has no redirect to HTTPS, which would also keep the star literal."""
-    lab.load(guarded, https=https, http='trusted_proxies = ["192.0.2.1"]; routes = ' + entries(route))
-    warning, = star_warnings(lab)
-    assert f"the {rule} " in warning
-    assert lab.visit("/api/x", tls=False).seen.get("application") != "APP"
+def test_an_entry_that_would_get_past_another_is_left_out(lab):
+    lab.load("SITE APP VPN" + paths('match = { method = "POST"; }; PASSWORD', API + "API"))
+    assert set(left_out(lab)) == {5} and lab.statuses("/api/x", client=INSIDER, method="POST") == [401]
 
 
-@pytest.mark.parametrize("sites", [
-    ["SITE APP " + INSIDE, "SITE APP " + ADMIN],
-    ["SITE API" + paths('path = "/admin"; APP ' + INSIDE, ADMIN + "APP")],
-], ids=["site", "entry"])
-def test_a_route_is_no_way_around_a_condition(lab, sites):
-    lab.load(*sites)
-    warning, = star_warnings(lab)
-    assert re.fullmatch(r', because the route lacks the match condition of the route at line \d; if that is intended, '
-                        'write path = "/admin"', warning)
-    assert lab.visit("/admin/x").seen.get("application") != "APP"
+def test_an_entry_that_ends_a_public_one_keeps_its_rule(lab):
+    """Without the entry, a POST would get past the allow list all the same, and past the password too."""
+    lab.load("SITE APP PASSWORD" + paths('match = { method = "POST"; }; VPN', 'path = "/api"; PUBLIC',
+                                         'path = "/api/admin/*";'))
+    assert left_out(lab) == {} and lab.statuses("/api/x /api/admin/x") == [200, 401]
+
+
+@pytest.mark.parametrize("guarded, https, route", [
+    ("SITE APP PASSWORD", "", 'SITE APP path = "/*";'),
+    ("SITE APP PASSWORD", "", "APP " + API),
+    (WILDCARD + "APP VPN " + API, "", "SITE APP " + API),
+    ("SITE APP", "PASSWORD", "SITE APP " + API),
+    ("SITE APP PASSWORD", "", "SITE API" + paths(API + "APP")),
+], ids=["whole", "any_host", "starred", "listener_login", "entry"])
+def test_a_route_on_another_listener_is_no_way_around_a_rule(lab, guarded, https, route):
+    lab.load(guarded, https=https, http="routes = " + entries(route))
+    assert len(left_out(lab)) == 1 and lab.visit("/api/x", tls=False).seen.get("application") != "APP"
+
+
+def test_a_folder_that_has_a_protected_one_is_left_out(lab):
+    (lab.folder / "www/private").mkdir(parents=True)
+    (lab.folder / "www/private/key").write_text("secret")
+    lab.load(f'SITE PASSWORD files = "{lab.folder}/www/private";',
+             f'host = "b.example.test"; path = "/all/*"; files = "{lab.folder}/www";'
+             + paths('path = "/all/private/key"; exact = true; PASSWORD'))
+    assert set(left_out(lab)) == {4} and lab.statuses("/all/private/", host="b.example.test") == [404]
+    assert lab.statuses("/all/private/key", BOB, host="b.example.test") == [200]
 
 
 @pytest.mark.parametrize("sites, result", [
@@ -115,13 +156,13 @@ def test_a_route_is_no_way_around_a_condition(lab, sites):
 def test_ordinary_routes_ignore_the_rules_of_other_routes(lab, sites, result):
     lab.load(*sites, http="routes = " + entries("LOGIN PASSWORD"))
     response = lab.visit("/api/x", BOB, INSIDER)
-    assert star_warnings(lab) == [] and response.seen.get("application", response.status) == result
+    assert left_out(lab) == {} and response.seen.get("application", response.status) == result
 
 
 def test_rules_for_other_hosts_and_paths_do_not_count(lab):
     lab.load("SITE API " + API, 'SITE API PASSWORD path = "/admin";', 'host = "b.example.test"; API PASSWORD',
              http="VPN routes = " + entries("respond = { status = 404; };"))
-    assert star_warnings(lab) == [] and lab.statuses("/api/x") == [200]
+    assert left_out(lab) == {} and lab.statuses("/api/x") == [200]
 
 
 def test_many_stars_load_about_as_fast_as_other_paths(lab):
@@ -133,23 +174,35 @@ def test_many_stars_load_about_as_fast_as_other_paths(lab):
     assert cpu_seconds(ADMIN) < 3 * cpu_seconds('path = "/admin"; ') + 1
 
 
-def test_a_starred_site_does_not_open_what_a_literal_entry_was_meant_for(lab):
-    lab.load('SITE APP path = "/*";', "SITE APP PASSWORD exact = true; " + ADMIN)
-    assert len(star_warnings(lab)) == 2 and lab.visit("/admin").status == 404
+@pytest.mark.parametrize("sites, statuses", [
+    (["SITE APP" + paths('path = "/admin"; PASSWORD', ADMIN + "PASSWORD")], [200, 401, 401]),
+    (["SITE APP" + paths('path = "/admin"; PASSWORD', ADMIN + "API")], [200, 401, 401]),
+    (["SITE APP" + paths('path = "/admin"; API', ADMIN + "PASSWORD")], [200, 200, 401]),
+    (['SITE APP PASSWORD path = "/admin";', "SITE API " + ADMIN], [404, 401, 401]),
+    (['SITE APP path = "/admin";', "SITE APP PASSWORD " + ADMIN + paths('match = { method = "PUT"; };')],
+     [404, 200, 401]),
+    (["SITE APP" + paths('path = "/*"; PASSWORD')], [401, 401, 401]),
+    (["SITE APP" + paths('path = "/admin"; PASSWORD', 'path = "/admin/"; PASSWORD', ADMIN + "PUBLIC")],
+     [200, 401, 401]),
+], ids=["same_rule", "inherited", "own_rule", "no_rule", "with_entry", "whole_site", "with_slash_too"])
+def test_beside_the_same_path_without_a_star_it_covers_what_is_below(lab, sites, statuses):
+    lab.load(*sites)
+    warning, = star_warnings(lab)
+    assert "merge the two" in warning and lab.statuses("/ /admin /admin/x") == statuses
+
+
+def test_a_star_in_another_letter_case_still_loads(lab):
+    lab.load("SITE APP" + paths(ADMIN + "PASSWORD", 'path = "/Admin";'))
+    assert "differs only in letter case" in lab.run("-c").stderr and lab.statuses("/admin/x") == [401]
 
 
 @pytest.mark.parametrize("sites, advice", [
-    (["SITE APP" + paths('path = "/admin"; PASSWORD', ADMIN + "PASSWORD")], 'line 4 has path = "/admin"'),
-    (['SITE APP path = "/admin/";', "SITE APP PASSWORD " + ADMIN], 'line 3 has path = "/admin"'),
-    (["SITE APP" + paths('path = "/*"; PASSWORD')], 'line 3 has path = "/"'),
-    (["SITE APP" + paths('path = "/Admin";', ADMIN + "PASSWORD")], "line 4 has"),
-    (["SITE APP" + paths(ADMIN + "exact = true; PASSWORD")], 'remove exact, and write path = "/admin"'),
-    (["SITE APP" + paths(API + "PUBLIC", 'path = "/api/a";', 'path = "/api/A";')], 'write path = "/api"'),
+    (["SITE APP" + paths(ADMIN + "exact = true; PASSWORD")], "remove exact"),
     (['SITE APP path = "/admin*";'], 'write path_prefix = "/admin"'),
     (['SITE APP path_prefix = "/admin/*";'], 'write path = "/admin"'),
     (['SITE APP path = "/a/*/b.c";'], 'write match = { path_regex = "^/a/.*/b[.]c(/|$)"; }'),
     (['SITE APP match = { any = { path = ["/a", "/b/*"]; }; };'], 'write path = "/b"'),
-], ids=["both", "slash", "whole_site", "case", "exact", "conflict", "no_slash", "prefix", "middle", "match"])
+], ids=["exact", "no_slash", "prefix", "middle", "match"])
 def test_other_stars_load_with_advice(lab, sites, advice):
     lab.load(*sites)
     warning, = star_warnings(lab)
@@ -161,9 +214,13 @@ def test_an_encoded_star_is_literal(lab):
     assert star_warnings(lab) == [] and lab.statuses("/admin/* /admin/x") == [401, 200]
 
 
-def test_a_door_that_the_star_reveals_is_only_a_warning(lab):
-    door, = lab.load("SITE APP" + paths(ADMIN + "PASSWORD"), 'SITE APP path = "/admin/logs";')
-    assert "/admin/logs gets past the login" in door.text
+@pytest.mark.parametrize("entry, other", [
+    ('', 'SITE APP path = "/admin/logs";'),
+    ('path = "/admin/logs"; max_body = "1M";', 'SITE APP path = "/admin/logs/a";'),
+], ids=["own", "inherited"])
+def test_a_door_that_the_star_reveals_is_only_a_warning(lab, entry, other):
+    doors = lab.load("SITE APP" + paths(ADMIN + "PASSWORD", *filter(None, [entry])), other)
+    assert doors and all("gets past the login" in door.text for door in doors)
 
 
 def test_the_reports_agree_and_the_backend_keeps_its_name(lab):
@@ -174,24 +231,34 @@ def test_the_reports_agree_and_the_backend_keeps_its_name(lab):
 
 
 def test_the_printed_file_means_the_same(lab):
-    lab.check("SITE APP PASSWORD" + paths(API + "PUBLIC", ADMIN + "VPN"))
+    lab.check("SITE APP PASSWORD" + paths(ADMIN + "VPN"), "SITE API " + API)
     lab.daemon.conf.write_text(lab.run("--print-config").stdout)
     lab.daemon.ask("reload")
-    assert len(star_warnings(lab)) == 1 and lab.statuses("/api/x /admin/x") == [401, 403]
+    assert len(left_out(lab)) == 1 and lab.statuses("/api/x /admin/x") == [401, 403]
 
 
-def test_no_star_skips_the_rules_of_a_container(network, tmp_path):
+@pytest.fixture
+def with_docker(network, tmp_path):
     with DoorsLab(tmp_path) as lab:
-        docker = Docker(tmp_path / "docker.sock")
-        lab.callback(docker.end)
-        docker.come("web", lab.app.port, **router("a", "Host(`a.example.test`)", middlewares="lock"),
-                    **router("b", "Host(`b.example.test`)"), **{"http.middlewares.lock.basicauth.users": f"ann:{HASH}"})
-        lab.load("SITE API " + API, "SITE API VPN " + ADMIN, 'host = "b.example.test"; API PASSWORD ' + ADMIN,
-                 top=f'discovery = {{ docker = {{ socket = "{docker.path}"; entrypoint = "https"; }}; }};')
-        wait_until(lambda: lab.visit("/").status == 401, 30, "the container")
-        assert star_warnings(lab) == [", because the route could take requests away from a login or an address list in "
-                                      'a container\'s labels; write path = "/api"']
-        assert lab.statuses("/api/x /admin/x", client=INSIDER) == [401, 503]
-        assert any('write path = "/admin"' in notice["text"] for notice in lab.notices()), lab.notices()
-        assert lab.statuses("/ /admin/x", host="b.example.test") == [200, 401]
-        assert lab.visit("/admin/x", BOB, host="b.example.test").seen["application"] == "API"
+        lab.docker = Docker(tmp_path / "docker.sock")
+        lab.callback(lab.docker.end)
+        lab.discovery = f'discovery = {{ docker = {{ socket = "{lab.docker.path}"; entrypoint = "https"; }}; }};'
+        yield lab
+
+
+def test_a_star_works_on_a_listener_with_containers(with_docker):
+    lab = with_docker
+    lab.docker.come("web", lab.app.port, **router("b", "Host(`b.example.test`)"))
+    lab.load("SITE APP" + paths(API + "API"), 'host = "b.example.test"; API ' + API, top=lab.discovery)
+    wait_until(lambda: lab.statuses("/", host="b.example.test") == [200], 30, "the container")
+    assert lab.run("-c").stderr == ""
+    for host in "a.example.test", "b.example.test":
+        assert [lab.visit(path, host=host).seen["application"] for path in ("/", "/api/x")] == ["APP", "API"]
+
+
+def test_a_route_that_is_left_out_opens_nothing_to_a_container(with_docker):
+    lab = with_docker
+    lab.load(WILDCARD + "APP PASSWORD", WILDCARD + "API " + API, top=lab.discovery)
+    lab.docker.come("web", lab.app.port, **router("a", "Host(`a.example.test`)"), **router("c", "Host(`c.test`)"))
+    wait_until(lambda: lab.statuses("/", host="c.test") == [200], 30, "the container")
+    assert set(left_out(lab)) == {4} and lab.statuses("/ /api/x") == [401, 401]

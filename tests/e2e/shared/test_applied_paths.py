@@ -36,6 +36,21 @@ def test_apply_prints_an_open_door_until_it_is_closed(tmp_path):
             assert statuses(node, "/ /api") == [401, 401] and "open_door" not in node.problems()
 
 
+def test_a_route_that_is_left_out_is_no_loss_until_it_is_public(tmp_path):
+    def revision(keys, **more):
+        return web(site("www", PASSWORD), site("www", 'path = "/api/*";' + keys), **more)
+
+    with Cluster(tmp_path, 2) as cluster:
+        nodes = cluster.start(2)
+        for mark in "first", "second":
+            output = cluster.must_apply(revision("", mark=mark), files=FILES)
+            assert "this route is left out" in output and "loses" not in output, output
+        for node in nodes:
+            assert statuses(node, "/api/x") == [401] and "public = true" in node.problems()["route_left_out"]
+        assert "www.example.org/api loses" in cluster.must_apply(revision("public = true;"), files=FILES)
+        assert [statuses(node, "/ /api/x") for node in nodes] == [[401, 200]] * 2
+
+
 def test_no_node_runs_a_revision_with_a_door_into_paths(tmp_path):
     keys = 'paths = ( { path = "/admin"; %s } );' % PASSWORD
     local = """listeners = ( { name = "side"; bind = "*:8000"; mode = "http";

@@ -17,13 +17,31 @@ PROBLEM_KIND(guard_overridden, PROBLEM_WARNING,
 	"Copy the label's settings to the site and reload, remove the label, or mark the site with "
 	"`public = true`.");
 
+PROBLEM_KIND(route_left_out, PROBLEM_WARNING,
+	"A route whose path ends with `/*` gets no requests, because it would "
+	"[get past an access rule](routing.md#how-paths-match).",
+	"Give it that rule, or mark it with `public = true`.");
+
+static void list_left_out(const struct config *c, struct problems *list)
+{
+	size_t n = 0;
+
+	for (const struct open_door *d = c->open_doors; d; d = d->next) {
+		struct problem p = problem_route_left_out;
+
+		p.affects = d->host;
+		if (d->kind == DOOR_LEFT_OUT && ++n <= LISTED_MAX)
+			problems_add(list, &p, d->place, "%s", d->text);
+	}
+}
+
 /* Lists each host once, because the subject identifies the alert. */
 static void list_overrides(const struct config *c, struct problems *list)
 {
 	json_t *seen = json_object();
 
 	for (const struct open_door *d = c->open_doors; d; d = d->next) {
-		if (!d->is_override || json_object_get(seen, d->host))
+		if (d->kind != DOOR_OVERRIDE || json_object_get(seen, d->host))
 			continue;
 		json_object_set_new(seen, d->host, json_null());
 		problems_add(list, &problem_guard_overridden, d->host, "open door at %s: %s",
@@ -37,11 +55,12 @@ void problems_of_open_doors(const struct config *c, struct problems *list)
 	size_t n = 0;
 
 	list_overrides(c, list);
+	list_left_out(c, list);
 	for (const struct open_door *d = c->open_doors; d; d = d->next) {
 		struct problem p = problem_open_door;
 
 		p.affects = d->host;
-		if (!d->is_override && ++n <= LISTED_MAX)
+		if (d->kind == DOOR_OPEN && ++n <= LISTED_MAX)
 			problems_add(list, &p, d->place, "open door: %s", d->text);
 	}
 	if (n > LISTED_MAX)

@@ -257,7 +257,8 @@ static void collect(struct survey *s)
 
 		for (size_t i = 0; i < configured && l->routes[h->routes[i]].priority > floor;
 			i++) {
-			add_candidate(s, h, depth, i);
+			if (l->routes[h->routes[i]].star != STAR_LEFT_OUT)
+				add_candidate(s, h, depth, i);
 			if (takes_all(&l->routes[h->routes[i]]))
 				floor = l->routes[h->routes[i]].priority;
 		}

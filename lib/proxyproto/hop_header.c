@@ -28,7 +28,7 @@ size_t hop_header_write(const struct hop_header *h, uint8_t ret[HOP_HEADER_MAX])
 	struct span name = span_str(h->listener);
 
 	wire_put_u8(&w, HOP_VERSION);
-	wire_put_u8(&w, h->flags);
+	wire_put_u8(&w, h->flags | HOP_HAS_TERMS);
 	wire_put_u8(&w, h->major);
 	wire_put_u8(&w, h->minor);
 	wire_put_u64(&w, h->from);
@@ -42,11 +42,9 @@ size_t hop_header_write(const struct hop_header *h, uint8_t ret[HOP_HEADER_MAX])
 	for (size_t i = 0; i < h->counted.n; i++)
 		wire_put_u64(&w, h->counted.ids[i]);
 	wire_put_bytes(&w, name);
-	if (h->flags & HOP_HAS_TERMS) {
-		wire_put_u32(&w, h->terms.rank);
-		wire_put_u8(&w, h->terms.deliveries);
-		wire_put_u8(&w, h->terms.retries);
-	}
+	wire_put_u32(&w, h->terms.rank);
+	wire_put_u8(&w, h->terms.deliveries);
+	wire_put_u8(&w, h->terms.retries);
 	return wire_written(&w);
 }
 
@@ -66,10 +64,10 @@ int hop_header_parse(struct span bytes, struct hop_header *ret)
 	if (bytes.n < HOP_FIXED_BYTES)
 		return 0;
 	/* The fixed part ends with the number of limits and the length of the name. */
-	if (bytes.p[HOP_FIXED_BYTES - 2] > HOP_LIMITS_MAX)
+	if (bytes.p[HOP_FIXED_BYTES - 2] > HOP_LIMITS_MAX || !(bytes.p[1] & HOP_HAS_TERMS))
 		return -1;
 	size = HOP_FIXED_BYTES + 8u * bytes.p[HOP_FIXED_BYTES - 2] + bytes.p[HOP_FIXED_BYTES - 1];
-	size += bytes.p[1] & HOP_HAS_TERMS ? HOP_TERMS_BYTES : 0;
+	size += HOP_TERMS_BYTES;
 	if (bytes.n < size)
 		return 0;
 	ret->flags = wire_u8(&r);
@@ -87,12 +85,9 @@ int hop_header_parse(struct span bytes, struct hop_header *ret)
 		ret->counted.ids[i] = wire_u64(&r);
 	wire_copy(&r, ret->listener, n);
 	ret->listener[n] = '\0';
-	ret->terms = (struct hop_terms){.retries = HOP_ANY_RETRIES};
-	if (ret->flags & HOP_HAS_TERMS) {
-		ret->terms.rank = wire_u32(&r);
-		ret->terms.deliveries = wire_u8(&r);
-		ret->terms.retries = wire_u8(&r);
-	}
+	ret->terms.rank = wire_u32(&r);
+	ret->terms.deliveries = wire_u8(&r);
+	ret->terms.retries = wire_u8(&r);
 	if (n == 0 || strlen(ret->listener) != n || ret->major < 1 || ret->major > 3)
 		return -1;
 	return (int)size;

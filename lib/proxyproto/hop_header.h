@@ -14,7 +14,7 @@ enum hop_flag {
 	HOP_NEW_CONNECTION = 2, /* the receiver has not admitted the client's connection yet */
 	HOP_OFFERS_QUIC = 4,	/* the sender's listener serves HTTP/3 */
 	HOP_LAST_RESORT = 8, /* no other node is left, so the receiver retries and reports errors */
-	HOP_HAS_TERMS = 16,  /* struct hop_terms follows; only if the receiver announces support */
+	HOP_HAS_TERMS = 16,  /* always set: struct hop_terms follows */
 	/* With HOP_LAST_RESORT: a request that waits for a restart is declined once another node can serve
 	 * it. Only for a route with ANNOUNCED_WAITS. */
 	HOP_MAY_RETURN = 32,
@@ -26,7 +26,7 @@ enum hop_signal {
 	HOP_DECLINED = 2,  /* the request may go to another node */
 	HOP_CLOSING = 3,   /* declined because the connection closes; a new one may succeed */
 	HOP_COUNTED = 4,   /* the u64 id of a shared rate limit follows; precedes 2 or 3 */
-	HOP_DELIVERED = 5, /* a server got the request and failed; precedes 2 or 3; needs terms */
+	HOP_DELIVERED = 5, /* a server got the request and failed; precedes 2 or 3 */
 };
 
 enum { HOP_COUNTED_BYTES = 9 };
@@ -42,7 +42,7 @@ struct hop_address {
 	uint16_t port;
 };
 
-/* The sender's limits on serving the request. A header without them sets no limits. */
+/* The sender's limits on serving the request. */
 struct hop_terms {
 	uint32_t rank;	    /* the lowest rank of a route that may serve it */
 	uint8_t deliveries; /* how often a server has got it and failed */

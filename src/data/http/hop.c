@@ -153,7 +153,7 @@ void http_hop_decline(struct http_exchange *x, enum end_reason reason)
 		report_limits(x);
 	/* `retries` applies to all nodes together, so the sender learns of each delivery made
 	 * here. */
-	for (unsigned i = h->terms.deliveries; h->flags & HOP_HAS_TERMS && i < x->deliveries; i++)
+	for (unsigned i = h->terms.deliveries; i < x->deliveries; i++)
 		put_signal(x, HOP_DELIVERED);
 	if (put_signal(x, is_draining ? HOP_CLOSING : HOP_DECLINED))
 		x->status = 503;

@@ -301,8 +301,7 @@ static struct span write_header(
 		  (c->admitted_by != to->node->id ? HOP_NEW_CONNECTION : 0) |
 		  (http_exchange_listener(x)->quic ? HOP_OFFERS_QUIC : 0) |
 		  (is_last_resort(m) || x->hop->waits ? HOP_LAST_RESORT : 0) |
-		  (x->hop->waits && x->hop->n_waits < WAITS_MAX ? HOP_MAY_RETURN : 0) |
-		  (to->node->reads_terms ? HOP_HAS_TERMS : 0);
+		  (x->hop->waits && x->hop->n_waits < WAITS_MAX ? HOP_MAY_RETURN : 0);
 	h.terms = (struct hop_terms){(uint32_t)m->rank, x->deliveries, x->hop->retries};
 	h.major = x->protocol->is_http1 ? 1 : http_conn_is_http3(c) ? 3 : 2;
 	h.minor = x->request.minor;

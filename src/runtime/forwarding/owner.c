@@ -117,12 +117,11 @@ static bool may_admit_excluded(const struct forwarding_search *s,
 
 /* Finds this node's route among those that another node may choose. If a condition is unknown, that node
  * could fall back to a less specific route, which only the terms in the hop header prevent. */
-static const struct announced_route *find_own(const struct forwarding_search *s,
-	const struct forwarding_listener *l, const struct route_candidates *found)
+static const struct announced_route *find_own(
+	const struct forwarding_search *s, const struct route_candidates *found)
 {
 	for (size_t i = 0; s->request->own.route && is_application(&s->own) && i < found->n; i++)
-		if ((i == 0 || l->node->reads_terms) &&
-			forwarding_compare(found->all[i], &s->own) == 0)
+		if (forwarding_compare(found->all[i], &s->own) == 0)
 			return found->all[i];
 	return NULL;
 }
@@ -165,7 +164,7 @@ static const struct announced_route *find_uncertain(const struct forwarding_sear
 	const struct own_request *own = &s->request->own;
 	const struct announced_route *least = NULL;
 
-	if (!own->route || !l->node->reads_terms || forwarding_has_tried(s->request, l->node->id))
+	if (!own->route || forwarding_has_tried(s->request, l->node->id))
 		return NULL;
 	for (size_t i = 0; i < found->n; i++) {
 		const struct announced_route *r = found->all[i];
@@ -192,7 +191,7 @@ static void narrow_to_own(const struct forwarding_search *s, const struct forwar
 	const struct announced_route *same =
 		config_route_has_nodes(own) ? route_table_same(l->routes, &s->own) : NULL;
 
-	if (!same || !found->is_complete || !l->node->reads_terms)
+	if (!same || !found->is_complete)
 		return;
 	for (size_t i = 0; i < found->n; i++)
 		if (!route_table_same(s->request->arrival.listener->routes, found->all[i]))
@@ -213,7 +212,7 @@ bool forwarding_find_offer(const struct forwarding_search *s, const struct forwa
 	narrow_to_own(s, l, &ret->found);
 	ret->route = find_uncertain(s, l, &ret->found);
 	if (!ret->route)
-		ret->route = same = find_own(s, l, &ret->found);
+		ret->route = same = find_own(s, &ret->found);
 	if (!ret->route && ret->found.n > 0 && takes_precedence(s, l, &ret->found))
 		ret->route = ret->found.all[0];
 	if (!ret->route)

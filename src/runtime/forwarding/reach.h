@@ -50,7 +50,7 @@ enum forwarding_reach forwarding_reach(const struct forwarding *f,
 	bool is_own_route);
 
 /* Tests whether one of this node's listeners must decline a request that a client sent to `local`. The
- * sender's announcements may be outdated, and a sender of 0.3.0 does not check. */
+ * sender's announcements may be outdated. */
 bool forwarding_is_barred(
 	const struct forwarding *f, const char *listener, const struct addr *local);
 

@@ -119,20 +119,19 @@ static void add_listener(
 	struct wire_reader r = wire_read(announcement_part(l, ANNOUNCED_PART_FORWARDING));
 	uint16_t port = wire_u16(&r);
 	struct span ids = wire_bytes(&r, (size_t)wire_u8(&r) * KEY_ID_BYTES);
-	struct forwarding_addrs vips = read_vips(b->arena, &r);
+	struct forwarding_addrs vips = read_vips(b->arena, &r), barred;
 	uint64_t outer_access;
 	struct span outer;
 
+	wire_u8(&r); /* FORWARDING_READS_TERMS */
+	barred = read_vips(b->arena, &r);
 	if (r.failed)
 		return;
 	node->addr.port = port;
 	node->forwards = true;
 	node->key = common_key(&f->keys, ids);
 	node->vips = vips;
-	if (wire_left(&r) > 0) { /* the part of 0.3.0 ends here */
-		node->reads_terms = wire_u8(&r) & FORWARDING_READS_TERMS;
-		node->barred = read_vips(b->arena, &r);
-	}
+	node->barred = barred;
 	outer_access = wire_u64(&r); /* only the part of an inner listener has more */
 	outer = wire_bytes(&r, (size_t)wire_u16(&r) * ANNOUNCED_BIND_BYTES);
 	add_conditions(b, announcement_part(l, ANNOUNCED_PART_CONDITIONS));

@@ -17,7 +17,7 @@ enum {
 	FORWARDING_NO_POOL = UINT16_MAX,
 };
 
-/* The flags in ANNOUNCED_PART_FORWARDING. */
+/* The flags in ANNOUNCED_PART_FORWARDING. This one is always set; only 0.7.0 reads it. */
 enum { FORWARDING_READS_TERMS = 1 };
 
 /* The flags in ANNOUNCED_PART_PASSTHROUGH: of the listener, a backend, a server and a route. */
@@ -51,7 +51,6 @@ struct forwarding_node {
 	bool is_dead;			  /* a node that has left may still finish its requests */
 	bool forwards;			  /* the member sends and accepts forwarded requests */
 	const struct forwarding_key *key; /* a key that both nodes have; NULL: none */
-	bool reads_terms;		  /* it understands HOP_HAS_TERMS */
 	struct forwarding_addrs addresses, vips;
 	struct forwarding_addrs barred; /* those of `vips` that it may not take over now */
 };

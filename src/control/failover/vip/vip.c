@@ -250,7 +250,7 @@ static bool has_passed_before(const struct vip_deps *deps)
 	const struct forwarding_node *self = forwarding_node(
 		forwarding_of(servers_snapshot(deps->servers)), cluster_self(deps->cluster));
 
-	return self && self->reads_terms && self->barred.n == 0;
+	return self && self->forwards && self->barred.n == 0;
 }
 
 struct vip *vip_new_passive(const struct vip_deps *deps, const struct config_cluster *resolved,

@@ -118,7 +118,7 @@ enum server_args_change server_args_addr(
 
 /* --- add server --- */
 
-bool server_args_name(const char *name, char *error, size_t error_size)
+static bool check_name(const char *name, char *error, size_t error_size)
 {
 	static const char allowed[] =
 		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:";
@@ -195,7 +195,7 @@ bool server_args_new(const char *name, const char *const *args, struct config_se
 			"'server' expects <name> and <addr>[:<port>] as arguments.");
 		return false;
 	}
-	if (!server_args_name(name, error, error_size))
+	if (!check_name(name, error, error_size))
 		return false;
 	if (!addr_parse(args[0], false, &ret->addr)) {
 		snprintf(error, error_size,

@@ -23,9 +23,6 @@ enum server_args_change { SERVER_ARGS_SAME, SERVER_ARGS_CHANGED, SERVER_ARGS_INV
 enum server_args_change server_args_addr(
 	const char *const *args, struct addr *addr, char *message, size_t message_size);
 
-/* Validates the name of a new server. */
-bool server_args_name(const char *name, char *error, size_t error_size);
-
 /* Parses "ADDRESS:PORT" and the options of `add server`. `args` ends with "". *ret borrows
  * `name`. */
 bool server_args_new(const char *name, const char *const *args, struct config_server *ret,

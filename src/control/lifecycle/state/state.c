@@ -5,7 +5,6 @@
 #include "control/core/store/store.h"
 #include "control/core/timer.h"
 #include "control/lifecycle/state/file_internal.h"
-#include "control/lifecycle/state/file_v1_internal.h"
 #include "control/security/bans/bans.h"
 #include "log/log.h"
 #include "textbuf/textbuf.h"
@@ -269,33 +268,16 @@ static void apply_file(struct state *s, const struct state_file *file)
 }
 
 /* Returns an error string, or NULL on success. */
-static const char *load_v1(struct state *s, FILE *f)
-{
-	json_t *all;
-	const char *wrong = "unsupported state file version";
-
-	rewind(f);
-	all = json_loadf(f, JSON_REJECT_DUPLICATES, NULL);
-	if (json_integer_value(json_object_get(all, "version")) == 1)
-		wrong = state_v1_load(s->deps.servers, s->deps.overrides, all)
-				? NULL
-				: "incomplete state file";
-	json_decref(all);
-	return wrong;
-}
-
 static const char *load(struct state *s, FILE *f)
 {
 	struct state_file file;
-	const char *wrong, *wrong_v1;
+	const char *wrong;
 
-	if (state_file_read(f, &file, &wrong)) {
-		apply_file(s, &file);
-		state_file_release(&file);
-		return NULL;
-	}
-	wrong_v1 = load_v1(s, f);
-	return wrong_v1 ? wrong : NULL;
+	if (!state_file_read(f, &file, &wrong))
+		return wrong;
+	apply_file(s, &file);
+	state_file_release(&file);
+	return NULL;
 }
 
 void state_load(struct state *s)
@@ -317,7 +299,7 @@ void state_load(struct state *s)
 	if (wrong)
 		set_aside(s, path, wrong);
 	else
-		state_save(s); /* compacts the file and upgrades its format */
+		state_save(s); /* compacts the file */
 }
 
 /* --- life --- */

@@ -27,8 +27,8 @@ void state_stop(struct state *s);
 /* Frees `s`. Accepts NULL. */
 void state_close(struct state *s);
 
-/* Loads and applies the file, including older formats. An invalid file is logged, renamed to
- * state.json.bad and ignored as a whole. Call before cluster_start() and servers_set_hooks(). */
+/* Loads and applies the file. An invalid file is logged, renamed to state.json.bad and ignored as
+ * a whole. Call before cluster_start() and servers_set_hooks(). */
 void state_load(struct state *s);
 
 /* Queues pending changes for writing now. The status socket delays a command's response until

@@ -149,8 +149,7 @@ static void expect_set_aside(const char *text)
 
 Test(state, truncated_or_invalid_file_is_set_aside)
 {
-	expect_set_aside(
-		"{\"version\": 1, \"servers\": [{\"backend\": \"aegis\", \"server\": \"a\", \"adm");
+	expect_set_aside("{\"version\": 2, \"node\": \"lb-01\", \"lin");
 	expect_set_aside("");
 	expect_set_aside("[]");
 	expect_set_aside("{\"version\": 2, \"servers\": []}");
@@ -158,21 +157,6 @@ Test(state, truncated_or_invalid_file_is_set_aside)
 	expect_set_aside(
 		"{\"version\": 2, \"here\": [], \"items\": [{\"kind\": 2, \"key\": "
 		"\"admin aegis/a\", \"value\": \"drain\", \"stamp\": 1, \"origin\": \"x\"}]}");
-	expect_set_aside(
-		"{\"version\": 1, \"servers\": [{\"backend\": \"aegis\", \"server\": \"a\", "
-		"\"admin\": \"drain\"}, {\"backend\": \"aegis\"}]}");
-	expect_set_aside(
-		"{\"version\": 1, \"servers\": [{\"backend\": \"aegis\", \"server\": \"a\", "
-		"\"admin\": \"drain\", \"weight\": {\"file\": 1, \"now\": 999}}]}");
-}
-
-Test(state, stored_name_with_separators_is_refused)
-{
-	expect_set_aside(
-		"{\"version\": 1, \"servers\": [{\"backend\": \"aegis\", \"server\": \"n,\\nx\", "
-		"\"added\": {\"admin\": \"ready\", \"address\": \"127.0.0.1:1\", \"weight\": 1, "
-		"\"initial_weight\": 1, \"max_connections\": 0, \"backup\": false, "
-		"\"slow_start_ms\": 0, \"health_port\": 0}}]}");
 }
 
 Test(state, commands_work_without_a_writable_state_directory)
@@ -182,83 +166,6 @@ Test(state, commands_work_without_a_writable_state_directory)
 	((struct config *)lab.config)->state_dir = "/nonexistent";
 	run("disable server aegis/b\n");
 	cr_assert_eq(lab_server(&lab, "aegis", "b")->admin, SERVER_MAINT);
-}
-
-Test(state, format_1_is_loaded)
-{
-	write_state("{\"version\": 1, \"servers\": ["
-		    "{\"backend\": \"aegis\", \"server\": \"a\", \"admin\": \"drain\"},"
-		    "{\"backend\": \"aegis\", \"server\": \"b\", \"weight\": {\"file\": 5, "
-		    "\"now\": 9}, \"max_connections\": {\"file\": 7, \"now\": 8}},"
-		    "{\"backend\": \"aegis\", \"server\": \"n\", \"added\": {\"admin\": \"ready\", "
-		    "\"address\": \"127.0.0.1:1\", \"weight\": 2, \"initial_weight\": 3, "
-		    "\"max_connections\": 0, \"backup\": false, \"slow_start_ms\": 0, "
-		    "\"health_port\": 0}}]}");
-	for (int round = 0; round < 2; round++) {
-		lab_restart(&lab);
-		cr_assert_eq(lab_server(&lab, "aegis", "a")->admin, SERVER_DRAIN);
-		cr_assert_eq(lab_server(&lab, "aegis", "b")->weight, 9);
-		cr_assert_eq(lab_server(&lab, "aegis", "b")->max_connections, 0, "the file wins");
-		cr_assert_eq(lab_server(&lab, "aegis", "n")->admin, SERVER_READY);
-		cr_assert_eq(lab_server(&lab, "aegis", "n")->weight, 2);
-		cr_assert_eq(lab_server(&lab, "aegis", "n")->initial.weight, 3);
-	}
-}
-
-#define FORMAT_1(servers) "{\"version\": 1, \"servers\": [" servers "]}"
-#define ENTRY(backend, server, rest)                                                               \
-	"{\"backend\": \"" backend "\", \"server\": \"" server "\", " rest "}"
-#define MOVED_FROM(file) "\"address\": {\"file\": \"" file "\", \"now\": \"192.0.2.9:444\"}"
-#define ADDED(weight)                                                                              \
-	"\"added\": {\"admin\": \"drain\", \"address\": \"127.0.0.1:1\", \"weight\": " weight      \
-	", \"initial_weight\": 3, "                                                                \
-	"\"max_connections\": 0, \"backup\": false, \"slow_start_ms\": 0, \"health_port\": 0}"
-
-Test(state, format_1_address_applies_only_if_the_configured_one_is_unchanged)
-{
-	char a[ADDR_TEXT_MAX], text[512];
-	struct addr b = lab_server(&lab, "aegis", "b")->addr;
-
-	snprintf(text, sizeof(text),
-		FORMAT_1(ENTRY("aegis", "a", MOVED_FROM("%s")) "," ENTRY(
-			"aegis", "b", MOVED_FROM("192.0.2.1:1"))),
-		addr_format(&lab_server(&lab, "aegis", "a")->addr, a));
-	write_state(text);
-	lab_restart(&lab);
-	cr_expect_str_eq(addr_format(&lab_server(&lab, "aegis", "a")->addr, a), "192.0.2.9:444");
-	cr_expect(addr_eq(&lab_server(&lab, "aegis", "b")->addr, &b));
-}
-
-Test(state, format_1_entries_that_the_configuration_outdates_are_skipped)
-{
-	static const char *const entries[] = {ENTRY("gone", "a", "\"admin\": \"maint\""),
-		ENTRY("aegis", "gone", "\"admin\": \"maint\""), ENTRY("aegis", "b", ADDED("2")),
-		ENTRY("aegis", "a", "\"admin\": \"drain\"")};
-	char text[1024];
-
-	snprintf(text, sizeof(text), FORMAT_1("%s, %s, %s, %s"), entries[0], entries[1], entries[2],
-		entries[3]);
-	write_state(text);
-	lab_restart(&lab);
-	cr_expect(!exists("state.json.bad"));
-	cr_expect_eq(lab_server(&lab, "aegis", "a")->admin, SERVER_DRAIN);
-	cr_expect_eq(lab_server(&lab, "aegis", "b")->admin, SERVER_READY);
-	cr_expect_eq(lab_server(&lab, "aegis", "b")->weight, 5);
-}
-
-Test(state, format_1_with_invalid_values_is_set_aside)
-{
-	static const char *const texts[] = {FORMAT_1(ENTRY("aegis", "n", ADDED("257"))),
-		FORMAT_1(ENTRY("aegis", "a", "\"admin\": \"asleep\"")),
-		FORMAT_1(ENTRY("aegis", "a", MOVED_FROM("nowhere"))),
-		"{\"version\": 1, \"servers\": 5}"};
-	char bad[128];
-
-	snprintf(bad, sizeof(bad), "%s/state.json.bad", lab.dir);
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-		expect_set_aside(texts[i]);
-		unlink(bad);
-	}
 }
 
 Test(state, local_override_survives_a_restart_until_a_cluster_override)

@@ -16,7 +16,7 @@ static int verdict_of(const char *response, bool json)
 	for (const char *p = response; (p = strstr(p, key)); p++)
 		last = p + strlen(key);
 	if (!last) {
-		fputs("aegisctl: the daemon does not support --check; upgrade it\n", stderr);
+		fputs("aegisctl: the response does not state the number of faults\n", stderr);
 		return EXIT_FAILURE;
 	}
 	if (json)
@@ -28,13 +28,12 @@ static int verdict_of(const char *response, bool json)
 
 int check_run(const char *socket, const char *command, bool json)
 {
-	char *line = json ? client_json_command(socket, command) : strdup(command),
-	     *response = NULL;
+	char *line = json ? client_json_command(command) : strdup(command), *response = NULL;
 	enum client_status status = line ? client_run(socket, line, &response) : CLIENT_UNREACHABLE;
 	int result = status == CLIENT_OK ? verdict_of(response, json) : EXIT_FAILURE;
 
 	if (status == CLIENT_REFUSED)
-		fprintf(stderr, "aegisctl: %s", response);
+		client_print_refusal(socket, response);
 	free(response);
 	free(line);
 	return result;

@@ -3,10 +3,12 @@
 #include "ctl/client.h"
 
 #include "base/array.h"
+#include "base/build.h"
 #include "base/escape.h"
 #include "base/textfile.h"
 #include "ctl/amount.h"
 #include "paths/paths.h"
+#include "wording/replies.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -261,28 +263,33 @@ enum client_status client_run_slow(const char *socket_path, const char *command,
 	return run(socket_path, command, true, ret_answer);
 }
 
-char *client_json_command(const char *socket_path, const char *command)
+char *client_json_command(const char *command)
 {
-	/* Earlier releases only know the bare word. The daemon may take it for a name in these two commands. */
-	bool is_bare = strncmp(command, "show ", 5) == 0 && strcmp(command, "show errors") != 0 &&
-		       strcmp(command, "show servers state") != 0;
-	char *line, *help;
-	enum client_status status;
-	bool is_missing;
+	char *line;
 
-	if (asprintf(&line, "help %s", command) < 0)
-		return NULL;
-	status = client_run(socket_path, line, &help);
-	is_missing = status == CLIENT_OK && !strstr(help, "json");
-	free(help);
-	free(line);
-	if (is_missing)
-		fputs("aegisctl: the running daemon is older than aegisctl and has no JSON form of "
-		      "this command; upgrade it\n",
-			stderr);
-	if (is_missing || status == CLIENT_UNREACHABLE)
-		return NULL;
-	return asprintf(&line, "%s %s", command, is_bare ? "json" : "--json") < 0 ? NULL : line;
+	return asprintf(&line, "%s --json", command) < 0 ? NULL : line;
+}
+
+void client_compare_versions(const char *socket_path)
+{
+	char *version;
+
+	if (client_run(socket_path, "show version", &version) == CLIENT_OK) {
+		version[strcspn(version, "\n")] = '\0';
+		if (strcmp(version, build_version) != 0)
+			fprintf(stderr,
+				"aegisctl: the running daemon has version %s, and aegisctl has "
+				"%s\n",
+				version, build_version);
+	}
+	free(version);
+}
+
+void client_print_refusal(const char *socket_path, const char *refusal)
+{
+	fprintf(stderr, "aegisctl: %s", refusal);
+	if (text_starts(refusal, REPLY_UNKNOWN_COMMAND))
+		client_compare_versions(socket_path);
 }
 
 /* --- streamed responses --- */

@@ -21,8 +21,13 @@ enum client_status client_run(const char *socket, const char *command, char **re
 /* Does the same for a command that may take longer than CLIENT_WAIT_S. */
 enum client_status client_run_slow(const char *socket, const char *command, char **ret_answer);
 
-/* Returns the line that asks for the JSON form of `command`, which the caller frees. Prints an error
- * and returns NULL if the daemon is unreachable, or is a release without that form. */
-char *client_json_command(const char *socket, const char *command);
+/* Returns the line that asks for the JSON form of `command`, from malloc(), or NULL. */
+char *client_json_command(const char *command);
+
+/* Prints the versions of the daemon and of this program to stderr if they differ. */
+void client_compare_versions(const char *socket);
+
+/* Prints the daemon's error message to stderr, and compares the versions if the command is unknown. */
+void client_print_refusal(const char *socket, const char *refusal);
 
 #endif

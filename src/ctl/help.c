@@ -244,7 +244,7 @@ void help_unknown(const char *line)
 	}
 	fprintf(stderr, "aegisctl: unknown command \"%s\"; ", line);
 	if (best[0] && strncmp(line, best, strlen(best)) == 0 && strchr(" ;", line[strlen(best)]))
-		fputs("the running daemon is older than aegisctl\n", stderr);
+		fputs("the running daemon does not have it\n", stderr);
 	else if (guesses_advice(line, best))
 		fprintf(stderr, "%s\n", guesses_advice(line, best));
 	else if (best[0])

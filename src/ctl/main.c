@@ -134,6 +134,7 @@ static int refused(const char *socket, const char *command, const char *answer)
 {
 	if (text_starts(answer, REPLY_UNKNOWN_COMMAND)) {
 		help_unknown(command);
+		client_compare_versions(socket);
 		return EX_USAGE;
 	}
 	fprintf(stderr, "aegisctl: %s", answer);
@@ -201,7 +202,7 @@ static int pass_on_json(const char *socket, const char *command)
 			command);
 		return EX_USAGE;
 	}
-	line = client_json_command(socket, command);
+	line = client_json_command(command);
 	result = line ? pass_on(socket, line) : EXIT_FAILURE;
 	free(line);
 	return result;

@@ -23,39 +23,6 @@ bool problems_none_of(const json_t *server)
 	return strcmp(status, "UP") == 0 || strcmp(status, "no check") == 0;
 }
 
-static void add(json_t *list, const char *severity, json_t *subject, const char *text)
-{
-	json_array_append_new(list,
-		json_pack("{s:s,s:o,s:s}", "severity", severity, "subject", subject, "text", text));
-}
-
-/* Stands in for the list of a daemon that is too old to have one. */
-static json_t *derive(const struct status_data *f)
-{
-	json_t *list = json_array();
-
-	for (size_t i = 0; i < json_array_size(f->rows); i++) {
-		const json_t *row = json_array_get(f->rows, i);
-		const char *status = field_string(row, "status"),
-			   *name = field_string(row, "pxname");
-
-		if (row_is(row, SERVER) && !problems_none_of(row))
-			add(list, "warning",
-				json_sprintf("%s/%s", name, field_string(row, "svname")), status);
-		else if (!row_is(row, SERVER) && strcmp(status, "UP") != 0 &&
-			 strcmp(status, "OPEN") != 0)
-			add(list, "critical", json_string(name), status);
-	}
-	for (size_t i = 0; i < json_array_size(f->certs); i++) {
-		const json_t *cert = json_array_get(f->certs, i);
-
-		if (field_string(cert, "trouble")[0])
-			add(list, "warning", json_string(field_string(cert, "file")),
-				field_string(cert, "trouble"));
-	}
-	return list;
-}
-
 /* The cluster section above has these. */
 static bool is_shown_elsewhere(const json_t *problem)
 {
@@ -129,14 +96,13 @@ static void show_none(const struct status_data *f, bool coloured)
 
 void problems_show(const struct status_data *f, bool all, bool coloured)
 {
-	json_t *list =
-		f->problems ? json_copy(json_object_get(f->problems, "problems")) : derive(f);
+	json_t *list = json_copy(json_object_get(f->problems, "problems"));
 	size_t more = field_number(f->problems, "critical") + field_number(f->problems, "warning") +
 		      field_number(f->problems, "notice");
 	size_t width = 0, n;
 	bool fits = true;
 
-	more = f->problems ? more - json_array_size(list) : 0;
+	more -= json_array_size(list);
 	for (size_t i = json_array_size(list); i-- > 0;)
 		if (is_shown_elsewhere(json_array_get(list, i)))
 			json_array_remove(list, i);

@@ -23,7 +23,7 @@ json_t *status_data_query(const char *socket, const char *command, enum client_s
 			fprintf(stderr, "aegisctl: the response to `%s` is not JSON: %s\n", command,
 				error.text);
 	} else if (*ret_status == CLIENT_REFUSED) {
-		fprintf(stderr, "aegisctl: %s", answer);
+		client_print_refusal(socket, answer);
 	}
 	if (!json && *ret_status == CLIENT_OK)
 		*ret_status = CLIENT_REFUSED;
@@ -75,18 +75,6 @@ static void escape_strings(json_t *json)
 		escape_strings(json_object_iter_value(at));
 }
 
-/* Returns NULL without a message if the daemon lacks the command. */
-static json_t *fetch_optional(const char *socket, const char *command)
-{
-	char *answer;
-	json_t *json = client_run(socket, command, &answer) == CLIENT_OK
-			       ? json_loads(answer, 0, NULL)
-			       : NULL;
-
-	free(answer);
-	return json;
-}
-
 static json_t *fetch_summary_rows(const char *socket, enum client_status *ret_status)
 {
 	char *answer;
@@ -96,7 +84,7 @@ static json_t *fetch_summary_rows(const char *socket, enum client_status *ret_st
 	if (*ret_status == CLIENT_OK)
 		rows = stat_csv_read(answer);
 	else if (*ret_status == CLIENT_REFUSED)
-		fprintf(stderr, "aegisctl: %s", answer);
+		client_print_refusal(socket, answer);
 	if (!rows && *ret_status == CLIENT_OK) {
 		fputs("aegisctl: the response to `show stat` is not complete CSV\n", stderr);
 		*ret_status = CLIENT_REFUSED;
@@ -119,9 +107,9 @@ static json_t *fetch_full_rows(const char *socket, enum client_status *ret_statu
 enum client_status status_data_fetch(
 	const char *socket, enum status_columns columns, struct status_data *ret)
 {
-	enum { INFO, HEALTH, CLUSTER, CERTS, ANSWERS };
-	static const char *const commands[ANSWERS] = {
-		"show info json", "show health json", "show cluster json", "show certs json"};
+	enum { INFO, HEALTH, CLUSTER, CERTS, PROBLEMS, ANSWERS };
+	static const char *const commands[ANSWERS] = {"show info json", "show health json",
+		"show cluster json", "show certs json", "show problems json"};
 	json_t *answers[ANSWERS] = {0};
 	enum client_status status = CLIENT_OK;
 
@@ -138,8 +126,7 @@ enum client_status status_data_fetch(
 		ret->health = json_incref(answers[HEALTH]);
 		ret->cluster = json_incref(answers[CLUSTER]);
 		ret->certs = json_incref(answers[CERTS]);
-		ret->problems = fetch_optional(socket, "show problems json");
-		escape_strings(ret->problems);
+		ret->problems = json_incref(answers[PROBLEMS]);
 	}
 	for (int i = 0; i < ANSWERS; i++)
 		json_decref(answers[i]);

@@ -11,8 +11,7 @@
 /* Free with status_data_release(). `info` and each of `rows` map the field names of `show info` and
  * `show stat` to values. The rest are the JSON forms of their `show` commands. */
 struct status_data {
-	json_t *info, *rows, *health, *cluster, *certs;
-	json_t *problems; /* NULL if the daemon is too old */
+	json_t *info, *rows, *health, *cluster, *certs, *problems;
 };
 
 /* The columns in `rows`. stat_csv.c lists those of the summary. */

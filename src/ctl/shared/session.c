@@ -41,8 +41,6 @@ static const char *explained(const char *response)
 {
 	char file[PATH_MAX], name[REVISION_NAME_SIZE];
 
-	if (text_starts(response, REPLY_UNKNOWN_COMMAND))
-		return "the running daemon is older than aegisctl; upgrade it\n";
 	if (text_starts(response, REPLY_NEEDS_CLUSTER) &&
 		own_file_shared_name(own_file_default(PATHS_CLUSTER_DIR, file), name))
 		return "the running daemon is in no cluster yet; restart it: systemctl restart "
@@ -67,6 +65,8 @@ __attribute__((format(printf, 2, 3))) static char *ask(
 	if (status == CLIENT_REFUSED && !s->is_quiet) {
 		fputs("aegisctl: ", stderr);
 		session_print(span_str(explained(response)), true);
+		if (text_starts(response, REPLY_UNKNOWN_COMMAND))
+			client_compare_versions(s->socket);
 	}
 	free(response);
 	return NULL;

@@ -116,7 +116,7 @@ bool conf_next_token(struct conf_tokens *t, struct conf_token *ret)
 		uint8_t c = t->rest.p[0];
 		struct span word;
 
-		if (starts_with(t->rest, "#@admin_keys")) { /* a key: see ADMIN_LIST_PREFIX */
+		if (starts_with(t->rest, "#@admin_keys")) { /* a key: see config/reader/scan.h */
 			take(t, strlen("#@"));
 			continue;
 		}

@@ -6,7 +6,7 @@
  * - [ ] becomes ( ), so that an element of the wrong type is reported by its key.
  * - List elements from different files get a comma between them. Elsewhere a missing comma is an error.
  * - An environment variable becomes an escaped string, so its value cannot change the structure.
- * - `#@admin_keys` becomes `admin_keys`. Releases without that key read the line as a comment.
+ * - `#@admin_keys` becomes `admin_keys`. An existing cluster.conf may have that spelling.
  * - A top-level key that another file has set becomes KEY**N, for config_parse() to merge. */
 #ifndef CONFIG_READER_SCAN_H
 #define CONFIG_READER_SCAN_H

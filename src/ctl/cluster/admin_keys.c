@@ -112,7 +112,7 @@ static bool write_conf(const struct conf *c)
 		return true;
 	}
 	if (asprintf(&text, "%.*s%s%s%s%s", (int)((const char *)old.p - c->file.text), c->file.text,
-		    old.n > 0 ? "" : ADMIN_LIST_PREFIX, setting, old.n > 0 ? "" : ";\n",
+		    old.n > 0 ? "" : "    ", setting, old.n > 0 ? "" : ";\n",
 		    (const char *)old.p + old.n) < 0)
 		return false;
 	ok = cluster_files_replace(c->path, text, &c->file.stat);

@@ -1,17 +1,12 @@
 /* The public admin keys of a cluster, as cluster.conf and join tokens carry them.
  *
- * A token has them as `# admin KEY` lines after its cluster keys, where releases that know no admin keys
- * accept them. The daemon's user may own cluster.key, so such lines count only in a token. */
+ * A token has them as `# admin KEY` lines after its cluster keys. The daemon's user may own
+ * cluster.key, so such lines count only in a token. */
 #ifndef CTL_CLUSTER_ADMIN_LIST_H
 #define CTL_CLUSTER_ADMIN_LIST_H
 
 #include "ctl/cluster/token.h"
 #include "revision/admin_key.h"
-
-/* Precedes the setting in cluster.conf, so that a release without admin keys can still load the file. */
-#define ADMIN_LIST_PREFIX                                                                          \
-	"    # The next line is a setting. Its prefix hides it from releases before 0.3.0.\n    "  \
-	"#@"
 
 enum { ADMIN_LIST_TEXT_SIZE = 32 + ADMIN_KEYS_MAX * (ADMIN_PUBLIC_TEXT_SIZE + 4) };
 

@@ -235,7 +235,7 @@ static bool install(const char *dir, const struct token *t)
 	return true;
 }
 
-/* The id is a comment after the key, so that earlier releases accept the file and the tokens. */
+/* The cluster's id is a comment after the key, so it travels with the file and the tokens. */
 static void generate_cluster_keys(char text[TOKEN_FIELD_SIZE])
 {
 	uint64_t id = 0;

@@ -58,7 +58,7 @@ static const char *conf_text(
 	out += sprintf(out, "    keys     = \"cluster.key\";\n%s",
 		t->fields[TOKEN_TLS_KEYS][0] ? "    tls_keys = \"tls.key\";\n" : "");
 	if (admins->n > 0)
-		out += sprintf(out, ADMIN_LIST_PREFIX "%s;\n", admin_list_format(admins, setting));
+		out += sprintf(out, "    %s;\n", admin_list_format(admins, setting));
 	memcpy(out, "};\n", 4);
 	return buf;
 }

@@ -46,16 +46,14 @@ const char *token_encode(const struct token *t, char buf[TOKEN_TEXT_SIZE])
 {
 	uint8_t bytes[BYTES_MAX], hash[crypto_generichash_BYTES_MIN];
 	struct wire_writer w = wire_write(bytes, sizeof(bytes));
-	bool is_format_2 = t->fields[TOKEN_SHARED][0] || t->fields[TOKEN_ADMIN_KEY][0];
-	int n = is_format_2 ? TOKEN_FIELDS : TOKEN_SHARED - !t->fields[TOKEN_PROFILE][0];
 
-	for (int i = 0; i < n; i++) {
+	for (int i = 0; i < TOKEN_FIELDS; i++) {
 		wire_put_u16(&w, (uint16_t)strlen(t->fields[i]));
 		wire_put_bytes(&w, span_str(t->fields[i]));
 	}
 	wire_put_bytes(&w, check_of(bytes, wire_written(&w), hash));
-	sodium_bin2base64(stpcpy(buf, is_format_2 ? PREFIX_2 : PREFIX_1),
-		TOKEN_TEXT_SIZE - PREFIX_LENGTH, bytes, wire_written(&w), VARIANT);
+	sodium_bin2base64(stpcpy(buf, PREFIX_2), TOKEN_TEXT_SIZE - PREFIX_LENGTH, bytes,
+		wire_written(&w), VARIANT);
 	return buf;
 }
 

@@ -1,10 +1,10 @@
 /* Join tokens: everything that a machine needs to join a cluster, as one word. A token contains
  * keys, and is not encrypted.
  *
- * Format 1 is "aegislb1-" and then, in unpadded URL-safe base64, the fields below, each after its
- * 16-bit length, and the first 4 bytes of their BLAKE2b-128 hash. It ends with TOKEN_PROFILE,
- * which is left out if it is empty. Format 2 is "aegislb2-" and all fields. Only a token with a name or
- * an admin key has that format, so that earlier releases accept the others.
+ * A token is "aegislb2-" and then, in unpadded URL-safe base64, the fields below, each after its
+ * 16-bit length, and the first 4 bytes of their BLAKE2b-128 hash. A saved token may have format 1,
+ * which is only read. It starts with "aegislb1-" and ends with TOKEN_PROFILE, or before it if that
+ * is empty.
  *
  * Call sodium_init() first. */
 #ifndef CTL_CLUSTER_TOKEN_H

@@ -47,7 +47,8 @@ def test_each_role_gets_its_own_files(tmp_path):
         (folder / "main.conf").write_text('listeners = (); backends = ();\n@include "cluster.conf"\n')
         check = subprocess.run([AEGISLB, "-c", "-f", folder / "main.conf"], capture_output=True, text=True)
         assert check.returncode == 0 and "cluster.conf" not in check.stderr, check.stderr
-    decoded = base64.urlsafe_b64decode(tokens["balancer"].removeprefix("aegislb1-") + "==")
+        assert '\n    admin_keys = ["' in (folder / "cluster.conf").read_text()
+    decoded = base64.urlsafe_b64decode(tokens["balancer"].removeprefix("aegislb2-") + "==")
     assert first["cluster.key"].encode() in decoded and first["tls.key"].split()[1].encode() not in decoded
 
 

@@ -18,41 +18,55 @@ static void make_plain_token(void)
 
 TestSuite(token, .init = make_plain_token);
 
-static void expect_round_trip(const char *prefix)
+static void expect_round_trip(void)
 {
 	memset(&decoded, 'x', sizeof(decoded));
-	cr_expect(text_starts(token_encode(&t, text), prefix));
+	cr_expect(text_starts(token_encode(&t, text), "aegislb2-"));
 	cr_assert_null(token_decode(text, &decoded));
 	for (int i = 0; i < TOKEN_FIELDS; i++)
 		cr_expect_str_eq(decoded.fields[i], t.fields[i]);
 }
 
-Test(token, has_the_first_format_without_a_name_or_an_admin_key)
+Test(token, needs_only_peers_and_keys)
 {
-	expect_round_trip("aegislb1-");
+	expect_round_trip();
 	snprintf(t.fields[TOKEN_PROFILE], TOKEN_FIELD_SIZE, "slow");
-	expect_round_trip("aegislb1-");
+	expect_round_trip();
 }
 
-Test(token, carries_a_name_and_an_admin_key_in_the_second_format)
+Test(token, carries_a_name_and_an_admin_key)
 {
 	struct admin_key key;
 
 	admin_key_generate(&key);
 	admin_key_format(&key, t.fields[TOKEN_ADMIN_KEY]);
-	expect_round_trip("aegislb2-");
+	expect_round_trip();
 	snprintf(t.fields[TOKEN_SHARED], TOKEN_FIELD_SIZE, "web");
-	expect_round_trip("aegislb2-");
+	expect_round_trip();
 	t.fields[TOKEN_ADMIN_KEY][0] = '\0';
-	expect_round_trip("aegislb2-");
+	expect_round_trip();
+}
+
+Test(token, is_read_in_the_first_format)
+{
+	static const char plain[] =
+		"aegislb1-AAgxMC4wLjAuMQAAAD0wMDAwMDAwMSBBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUF"
+		"BQUFBQUFBQUFBQUFBQUFBQUFBPSBhY3RpdmUKAABwkUhE";
+	static const char with_profile[] =
+		"aegislb1-AAgxMC4wLjAuMQAAAD0wMDAwMDAwMSBBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUF"
+		"BQUFBQUFBQUFBQUFBQUFBQUFBPSBhY3RpdmUKAAAABHNsb3f3cO_I";
+
+	memset(&decoded, 'x', sizeof(decoded));
+	cr_assert_null(token_decode(plain, &decoded));
+	cr_expect_str_eq(decoded.fields[TOKEN_PEERS], "10.0.0.1");
+	for (int i = TOKEN_TLS_KEYS; i < TOKEN_FIELDS; i++)
+		cr_expect_str_empty(decoded.fields[i]);
+	cr_assert_null(token_decode(with_profile, &decoded));
+	cr_expect_str_eq(decoded.fields[TOKEN_PROFILE], "slow");
 }
 
 Test(token, is_refused_with_the_prefix_of_another_format)
 {
-	token_encode(&t, text);
-	text[strlen("aegislb")] = '2';
-	cr_expect_not_null(token_decode(text, &decoded));
-	snprintf(t.fields[TOKEN_SHARED], TOKEN_FIELD_SIZE, "web");
 	token_encode(&t, text);
 	text[strlen("aegislb")] = '1';
 	cr_expect_not_null(token_decode(text, &decoded));

@@ -27,7 +27,7 @@
 /* Matches the reason "CONTAINER: LABEL: MESSAGE" if the label is a router's list of middleware. */
 #define CONFIG_MIDDLEWARE_LABEL_PATTERN "*: traefik.http.routers.*.middlewares[:[]*"
 
-/* The `mode` of a router with CONFIG_CONTAINERS_AWAY or CONFIG_ROUTER_UNPUBLISHED. Earlier releases skip it. */
+/* The `mode` of a router with CONFIG_CONTAINERS_AWAY or CONFIG_ROUTER_UNPUBLISHED. */
 #define CONFIG_MODE_AWAY "away"
 
 enum { CONFIG_ENTRYPOINTS_MAX = 32, CONFIG_DOCKER_TEXT_SIZE = 512 };

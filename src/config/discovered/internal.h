@@ -6,10 +6,10 @@
  *    serves them or the reason why it is `closed`. If `then` is invalid, the router stays closed.
  *    Its optional `container` tells which routers have the same author.
  *    If its containers are away, it is closed, and may have a route `away` with its middleware.
- *    Once a list has confirmed that, its `mode` is CONFIG_MODE_AWAY. Earlier releases then need `gives_way` beside `away`.
+ *    Once a list has confirmed that, its `mode` is CONFIG_MODE_AWAY.
  *    The optional `empty_backends` names the backends of services whose containers are down.
  *    The optional `restart_waits` gives each `backend` its restart_wait in `ms`, and creates it if necessary.
- *    A router that is away names one of them in `awaits`, and then keeps its `nodes`. Release 0.5.0 skips these keys. */
+ *    A router that is away names one of them in `awaits`, and then keeps its `nodes`. */
 #ifndef CONFIG_DISCOVERED_INTERNAL_H
 #define CONFIG_DISCOVERED_INTERNAL_H
 

@@ -452,7 +452,7 @@ def test_crash_outlasts_a_restart_and_ends_with_the_removal(node, docker):
     docker.crash("web")
     node.wait("web.example", 503)
     saved = node.folder / "state" / "discovered.conf"
-    wait_until(lambda: saved.exists() and saved.read_text().count("gives_way") == 2, what="the saved routes")
+    wait_until(lambda: saved.exists() and saved.read_text().count('mode = "away"') == 2, what="the saved routes")
     node.process.kill()
     node.process.wait()
     node.begin()

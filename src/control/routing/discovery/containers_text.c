@@ -65,7 +65,6 @@ static void write_middleware(struct textbuf *e, const struct containers *c)
 	textbuf_str(e, "\n);\n");
 }
 
-/* Until the next list, the container may be about to return, so its route does not give way yet. */
 static void write_away(struct textbuf *e, const struct containers *c,
 	const struct containers_route *r, const char *awaited)
 {
@@ -76,8 +75,7 @@ static void write_away(struct textbuf *e, const struct containers *c,
 		textbuf_fmt(e, "nodes = %s; ", r->nodes);
 	/* Middleware that is sure to fail would end the wait. It runs when the request is released. */
 	if (r->middleware && !r->why && !(awaited && waits_lacks_middleware(c, r)))
-		textbuf_fmt(e, "away = { %srespond = { status = 503; }; }; %s", r->middleware,
-			r->away ? "gives_way = true; " : "");
+		textbuf_fmt(e, "away = { %srespond = { status = 503; }; }; ", r->middleware);
 	textbuf_char(e, '}');
 }
 

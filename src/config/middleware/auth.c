@@ -7,6 +7,7 @@
 #include "http/bytes.h"
 #include "http/field.h"
 
+#include <limits.h>
 #include <string.h>
 
 enum { REALM_MAX = 128, ENTRIES_MAX = 256 };
@@ -65,7 +66,7 @@ void config_read_auth_users(struct config_reader *r, const config_setting_t *s, 
 		read_shared_users(r, s, auth);
 		return;
 	}
-	auth->file = config_read_path_or_cwd(r, s, USERS_EXPECTED);
+	config_read_path(r, s, PATH_MAX - 1, USERS_EXPECTED, &auth->file);
 	if (!auth->file)
 		return;
 	auth->users = loaded_users(r->config, auth->file);

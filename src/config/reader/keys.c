@@ -10,7 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 static bool is_integer(const config_setting_t *s)
@@ -131,27 +130,6 @@ void config_read_path(struct config_reader *r, const config_setting_t *s, size_t
 			strlen(path), max);
 	else
 		memcpy(to, &path, sizeof(path));
-}
-
-const char *config_read_path_or_cwd(
-	struct config_reader *r, const config_setting_t *s, const char *expected)
-{
-	const char *written = config_setting_get_string(s), *path = NULL;
-	struct stat in_cwd, resolved;
-
-	config_read_path(r, s, PATH_MAX - 1, expected, &path);
-	if (!path || written[0] == '/' || stat(written, &in_cwd) < 0 || S_ISDIR(in_cwd.st_mode))
-		return path;
-	if (stat(path, &resolved) == 0 && resolved.st_dev == in_cwd.st_dev &&
-		resolved.st_ino == in_cwd.st_ino)
-		return path;
-	path = config_note(r, s)->path = absolute_path(r->arena, written);
-	config_need(r->errors, NEED_READ, path);
-	config_warning(r, s,
-		"using %s from the working directory; write an absolute path, or one relative to "
-		"the configuration file",
-		path);
-	return path;
 }
 
 static void read_name(struct config_reader *r, const config_setting_t *s, void *to)

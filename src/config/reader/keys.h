@@ -165,11 +165,6 @@ const char *config_full_path(struct config_reader *r, const config_setting_t *s,
 const char *config_resolve_path(
 	struct config_reader *r, const config_setting_t *s, const char *path);
 
-/* Reads and resolves a path, or reports an error and returns NULL. For compatibility, a relative
- * path that exists in the working directory is used from there, with a warning. */
-const char *config_read_path_or_cwd(
-	struct config_reader *r, const config_setting_t *s, const char *expected);
-
 /* Reads and resolves a path of at most `max` bytes into a const char *. */
 void config_read_path(struct config_reader *r, const config_setting_t *s, size_t max,
 	const char *expected, void *to);

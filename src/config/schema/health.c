@@ -13,6 +13,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <limits.h>
 #include <sodium.h>
 #include <string.h>
 
@@ -164,10 +165,11 @@ static const char *load_ca(struct config_reader *r, const char *file, struct spa
 static void read_health_ca(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_health *h = container_of(to, struct config_health, ca);
-	const char *file = config_read_path_or_cwd(r, s, HEALTH_CA_EXPECTED), *why = NULL;
+	const char *file = NULL, *why = NULL;
 	struct span *text;
 	size_t known;
 
+	config_read_path(r, s, PATH_MAX - 1, HEALTH_CA_EXPECTED, &file);
 	if (!file)
 		return;
 	known = config_index_find(&r->valid_ca_files, 0, span_str(file));

@@ -461,8 +461,7 @@ bool sharing_begin(const char *file, const char *dir, bool keeps_tls_keys, struc
 	slash = strrchr(s.file, '/');
 	s.folder = arena_printf(s.arena, "%.*s", slash ? (int)(slash + 1 - s.file) : 0, s.file);
 	lock = lock_folder(&s);
-	/* The daemon prefers a users file in its working directory, and a service runs in the root. */
-	ok = lock >= 0 && chdir("/") == 0 && convert(&s, keeps_tls_keys, all);
+	ok = lock >= 0 && convert(&s, keeps_tls_keys, all);
 	if (ok) {
 		unlink(in_dir(&s, PENDING_FILE));
 		report(&s);

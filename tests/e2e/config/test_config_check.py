@@ -51,18 +51,17 @@ def test_check_rejects_a_socket_directory_that_the_user_cannot_write(tmp_path):
     assert run("-f", path).returncode == 71
 
 
-def test_a_ca_file_is_still_found_in_the_working_directory(tmp_path):
+@pytest.mark.parametrize("setting", ['health = { type = "tls"; ca = "file"; };', 'auth = { users = "file"; };'])
+def test_a_relative_path_ignores_the_working_directory(tmp_path, setting):
     cwd = tmp_path / "cwd"
     cwd.mkdir()
-    subprocess.run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=ca -keyout ca.key -out ca.pem".split(),
-                   cwd=cwd, check=True, capture_output=True)
-    path, _ = write_config(tmp_path, '''backends = ({ name = "b"; health = { type = "tls"; ca = "ca.pem"; };
-                                        servers = ({ name = "s"; address = "127.0.0.1:1"; }); });''')
+    (cwd / "file").write_text("neither a certificate nor a user\n")
+    subprocess.run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=ca -keyout key -out file" if "ca" in setting else
+                   "echo ann:$(openssl passwd -5 secret) >file", shell=True, cwd=tmp_path, check=True, capture_output=True)
+    path = tmp_path / "a.conf"
+    path.write_text(f'state_dir = "."; sites = ( {{ host = "http://a.test"; servers = ["127.0.0.1:1"]; {setting} }} );')
     result = run("-c", "-f", path, cwd=cwd)
-    assert result.returncode == 0 and "from the working directory" in result.stderr
-    (cwd / "ca.pem").rename(tmp_path / "ca.pem")
-    result = run("-c", "-f", path, cwd=cwd)
-    assert result.returncode == 0 and "working directory" not in result.stderr
+    assert result.returncode == 0 and str(cwd) not in result.stderr, result.stderr
 
 
 @pytest.mark.skipif(lab.SANITIZED, reason="the sanitizers cannot run under a memory limit")

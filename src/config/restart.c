@@ -99,8 +99,8 @@ void config_check_reload(struct config_reader *r, const config_setting_t *root)
 
 /* --- hot upgrade --- */
 
-/* Serializes a group's keys that only a restart applies. Every release compares this string with
- * its own, so the string must not change for a configuration that loads today. */
+/* Serializes a group's keys that only a restart applies. The other process of a hot upgrade compares
+ * this string with its own, so it must not change for a configuration that loads today. */
 static json_t *group_json(const struct config_key *keys, const void *group)
 {
 	char buf[CONFIG_SHOW_MAX], *text = NULL;
@@ -115,7 +115,7 @@ static json_t *group_json(const struct config_key *keys, const void *group)
 			continue;
 		value = value_of(k, group, buf);
 		if (!value && text_eq(k->name, "advertise"))
-			continue; /* earlier releases do not have this key */
+			continue; /* the string has this key only if it is set */
 		if (k->type == CONFIG_LIST)
 			fputs(value, out);
 		else if (k->type == CONFIG_CHOICE)

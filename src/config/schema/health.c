@@ -369,14 +369,14 @@ static const char *types_with(struct config_reader *r, unsigned steps)
 	return names;
 }
 
-/* Reports the keys that the check would ignore. */
+/* Reports the keys that do not belong to the check's type. */
 static void report_unused(
 	struct config_reader *r, const config_setting_t *s, const struct config_health *h)
 {
 	static const struct {
 		const char *keys[5];
 		unsigned steps; /* the check needs one of these */
-		bool is_error;	/* false for keys that earlier releases accepted with any type */
+		bool is_error;	/* the key would change the check, or is all that it tests */
 	} uses[] = {
 		{{"path", "expect"}, HEALTH_STEP_HTTP, false},
 		{{"host"}, HEALTH_STEP_TLS | HEALTH_STEP_HTTP, false},

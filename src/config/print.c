@@ -109,8 +109,7 @@ void config_add_defaults(struct config_reader *r, const config_setting_t *group,
 	const char *text;
 
 	for (const struct config_key *k = keys; k->name; k++) {
-		if (k->hides_default || config_setting_get_member(group, k->name) ||
-			(k->old_name && config_setting_get_member(group, k->old_name)))
+		if (k->hides_default || config_setting_get_member(group, k->name))
 			continue;
 		if (k->is_implied)
 			config_read_key(

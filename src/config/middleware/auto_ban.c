@@ -30,8 +30,7 @@ static const struct config_key auto_ban_keys[] = {
 		.expected = "a list of statuses",
 		CONFIG_ELEMENTS(config_auto_ban, statuses, n_statuses)},
 	CONFIG_KEY_NUMBER("failures", config_auto_ban, failures, 1, FAILURES_MAX),
-	CONFIG_KEY_DURATION(
-		"per", config_auto_ban, within_ms, 1000, CONFIG_DAY_MS, .old_name = "within"),
+	CONFIG_KEY_DURATION("per", config_auto_ban, within_ms, 1000, CONFIG_DAY_MS),
 	CONFIG_KEY_DURATION("duration", config_auto_ban, duration_ms, 1000, CONFIG_DURATION_MAX_MS),
 	CONFIG_KEY_NETWORKS("exempt", config_auto_ban, exempt),
 	{0},

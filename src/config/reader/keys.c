@@ -499,24 +499,9 @@ void config_copy_key(const struct config_key *k, void *to, const void *from)
 static bool is_known(const struct config_key *keys, const char *name)
 {
 	for (const struct config_key *k = keys; k->name; k++)
-		if (strcmp(k->name, name) == 0 || text_eq(k->old_name, name))
+		if (strcmp(k->name, name) == 0)
 			return true;
 	return false;
-}
-
-/* Returns the setting of a key under either of its names, or NULL. */
-static const config_setting_t *setting_of(
-	struct config_reader *r, const config_setting_t *group, const struct config_key *k)
-{
-	const config_setting_t *s = config_setting_get_member(group, k->name);
-	const config_setting_t *old =
-		k->old_name ? config_setting_get_member(group, k->old_name) : NULL;
-
-	if (s && old)
-		config_error(r, old, "is the old name of %s; set only one of them", k->name);
-	else if (old)
-		config_note(r, old)->name = k->name;
-	return s ? s : old;
 }
 
 void config_read_group(struct config_reader *r, const config_setting_t *group,
@@ -533,7 +518,7 @@ void config_read_group(struct config_reader *r, const config_setting_t *group,
 			config_refuse_unknown(r, s, keys);
 	}
 	for (const struct config_key *k = keys; k->name; k++) {
-		const config_setting_t *s = setting_of(r, group, k);
+		const config_setting_t *s = config_setting_get_member(group, k->name);
 
 		if (s)
 			config_read_key(r, s, k, to);

@@ -51,7 +51,6 @@ typedef const char *config_show_fn(const void *member, char buf[CONFIG_SHOW_MAX]
 
 struct config_key {
 	const char *name;
-	const char *old_name; /* still accepted, but not documented */
 	enum config_type type;
 	enum config_applied_by applied_by;
 	bool required;

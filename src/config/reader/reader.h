@@ -30,8 +30,9 @@ struct config_reader {
 	struct certs *const *served;  /* by running listener; may be NULL */
 	struct certs *const *certs;   /* by listener, to be reused; NULL: read the files */
 	const char *discovered;	      /* discovered services; NULL: read them from state_dir */
-	bool must_serve; /* a start or an accepted revision: the files of alerts may be missing */
-	bool is_survey;	 /* only the needs matter, so certificates are not loaded */
+	bool must_serve;  /* a start or an accepted revision: the files of alerts may be missing */
+	bool is_accepted; /* the shared revision is stored or received: shared/migrate.h */
+	bool is_survey;	  /* only the needs matter, so certificates are not loaded */
 	struct config_lease *lease;	   /* NULL without a keeper */
 	struct config_index backend_names; /* of the first n_indexed_backends backends */
 	size_t n_indexed_backends;
@@ -44,8 +45,8 @@ struct config_note {
 	const config_setting_t *site;	/* of a route that comes from an entry of `paths` */
 	const config_setting_t *expansion; /* that entry's route, which is printed in its place */
 	const config_setting_t *folder;	   /* leads from a `files` to its backend, and back */
-	const char *name;    /* the key's current name, if the file uses an older one */
-	const char *path;    /* the value as an absolute path */
+	const char *name;		   /* printed in place of the setting's own name */
+	const char *path;		   /* the value as an absolute path */
 	const char *written; /* the string that became this group; it is printed instead */
 	const struct config_alias *aliases; /* of a backend with a default name */
 	size_t n_aliases;

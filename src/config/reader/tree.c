@@ -115,6 +115,12 @@ void tree_move(struct config_reader *r, config_setting_t *s, config_setting_t *t
 	config_setting_remove(config_setting_parent(s), config_setting_name(s));
 }
 
+void tree_rename(struct config_reader *r, config_setting_t *s, const char *key)
+{
+	put(config_setting_parent(s), key, take(r, s));
+	config_setting_remove(config_setting_parent(s), config_setting_name(s));
+}
+
 const char *tree_first(struct config_reader *r, const config_setting_t *s)
 {
 	const char *text =

@@ -35,6 +35,9 @@ void tree_copy(struct config_reader *r, const config_setting_t *s, config_settin
 /* Moves a member of a group to the group `to`. */
 void tree_move(struct config_reader *r, config_setting_t *s, config_setting_t *to);
 
+/* Gives a member of a group the name `key`, which must be new in that group. Frees `s`. */
+void tree_rename(struct config_reader *r, config_setting_t *s, const char *key);
+
 /* Returns a value or the first element of a list as a string, or "". */
 const char *tree_first(struct config_reader *r, const config_setting_t *s);
 

@@ -53,9 +53,7 @@ static const char *written_name(const config_setting_t *s)
 {
 	const struct config_note *note = config_setting_get_hook(s);
 
-	if (note && note->is_unwritten)
-		return NULL;
-	return note && note->name ? note->name : config_setting_name(s);
+	return note && note->is_unwritten ? NULL : config_setting_name(s);
 }
 
 struct config_key_path config_key_path(const config_setting_t *s)

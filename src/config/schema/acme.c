@@ -258,7 +258,6 @@ static const struct config_key dns_keys[] = {
 	CONFIG_KEY_TEXT("api_url", config_acme_dns, api_url, URL_MAX, is_api_url, "a URL"),
 	CONFIG_KEY_OWN("program", config_acme_dns, program, read_program),
 	{.name = "nameservers",
-		.old_name = "resolvers",
 		.type = CONFIG_LIST,
 		.read = read_resolver,
 		.max = RESOLVERS_MAX,

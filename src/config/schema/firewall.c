@@ -66,7 +66,7 @@ static const struct config_key port_keys[] = {
 	CONFIG_KEY("port", CONFIG_OWN, config_firewall_port, ports, .read = read_ports,
 		.required = true, .expected = PORT_EXPECTED),
 	CONFIG_KEY_CHOICE("protocol", config_firewall_port, protocols, protocol_words),
-	CONFIG_KEY_NETWORKS("allow", config_firewall_port, from, .min = 1, .old_name = "from"),
+	CONFIG_KEY_NETWORKS("allow", config_firewall_port, from, .min = 1),
 	{0},
 };
 

@@ -103,7 +103,7 @@ static void drop_keys(struct config_reader *r, const struct level *l, bool is_ne
 		if (is_local)
 			config_setting_remove_elem(l->shared, (unsigned)config_setting_index(s));
 	}
-	/* What remains of a local group is misspelt, or has a key's older name. */
+	/* What remains of a local group is misspelt. */
 	for (int i = 0; l->is_local && i < config_setting_length(l->shared); i++) {
 		const config_setting_t *s = config_setting_get_elem(l->shared, (unsigned)i);
 

@@ -8,6 +8,7 @@
 #include "config/reader/parse.h"
 #include "config/shared/local_keys.h"
 #include "config/shared/merge.h"
+#include "config/shared/migrate.h"
 #include "paths/guarded.h"
 #include "revision/sources.h"
 #include "seal/ring.h"
@@ -289,9 +290,14 @@ static bool merge(struct config_reader *r, struct config_shared_source *s, confi
 	if (s->from != REVISION_FROM_CALLER)
 		name = arena_printf(
 			r->scratch, "%s (shared revision %u)", name, s->revision->header.number);
-	return parse_again(r, s, config_text_add_shared(*s->text, name, &s->content, r->errors),
-		       parsed) &&
-	       config_shared_drop_local_keys(r, config_root_setting(parsed), is_new(r, s)) &&
+	if (!parse_again(
+		    r, s, config_text_add_shared(*s->text, name, &s->content, r->errors), parsed))
+		return false;
+	/* Only the check of an apply has an author who can correct the revision. */
+	r->is_accepted = s->from != REVISION_FROM_CALLER || r->must_serve;
+	if (r->is_accepted)
+		config_migrate_keys(r, config_root_setting(parsed));
+	return config_shared_drop_local_keys(r, config_root_setting(parsed), is_new(r, s)) &&
 	       config_shared_merge(r, config_root_setting(parsed));
 }
 

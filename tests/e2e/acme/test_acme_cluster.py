@@ -216,7 +216,7 @@ def test_orders_take_turns_at_a_dns_hook_that_holds_one_value(labs):
     for node in lab.nodes:
         node.changes.update(tls=f'acme = ( ["aegisagent.ai"], ["*.aegisagent.ai"], ["{node.name}.rbnk.uk"] );',
                             acme=f'dns = {{ provider = "exec"; program = "{hook}"; propagation_delay = "1s"; '
-                                 f'resolvers = "{lab.ca.dns.resolver}"; }};')
+                                 f'nameservers = "{lab.ca.dns.resolver}"; }};')
     for node in lab.start().nodes:
         node.wait_state("valid")
         assert "the order failed" not in node.log()

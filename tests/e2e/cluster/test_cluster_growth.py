@@ -34,7 +34,7 @@ def test_a_third_node_of_each_role_needs_one_join_and_the_example_file(machines,
     request.addfinalizer(cloudflare.end)
     files = {"balancer": (TOP / "etc/balancer.conf").read_text(), "backend": (TOP / "etc/backend-node.conf").read_text()
              .replace('"production";', f'"{ca.directory}"; ca = "/run/ca.pem";')
-             .replace('"cloudflare";', f'"cloudflare"; api_url = "{cloudflare.url}"; resolvers = "{ca.dns.resolver}";'
+             .replace('"cloudflare";', f'"cloudflare"; api_url = "{cloudflare.url}"; nameservers = "{ca.dns.resolver}";'
                       "propagation_delay = 0;")}
     tokens = join_tokens(machines.output("lb-01", f"aegisctl cluster init --role balancer --vip {VIP}/24"))
 

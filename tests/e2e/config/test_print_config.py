@@ -107,9 +107,9 @@ def test_round_trip(source, queries, tmp_path):
                 if path not in NOT_COMPARED and differs_from_reference(path, value)]
 
 
-def test_short_forms_and_old_names_are_printed_in_full(tmp_path):
+def test_short_forms_are_printed_in_full(tmp_path):
     (tmp_path / "a.conf").write_text('''state_dir = "state"; listeners = ( { mode = "http"; bind = 8080;
-        auto_ban = { within = "1m"; }; servers = ["127.0.0.1:3000"]; } );''')
+        auto_ban = { per = "1m"; }; servers = ["127.0.0.1:3000"]; } );''')
     text = printed(tmp_path / "a.conf").stdout
     for line in ('name = "port-8080";', 'backend = "port-8080";', 'name = "127.0.0.1:3000";', 'per = "1m";',
                  f'state_dir = "{tmp_path}/state";', 'interval = "5s";  # default', "retries = 2;  # default"):

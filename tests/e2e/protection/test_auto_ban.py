@@ -73,7 +73,7 @@ def test_exempt_and_trusted_addresses_are_spared_and_ipv6_counts_by_prefix(site)
 
 
 def test_old_failures_leave_the_window_and_bans_expire(site):
-    node = start(site, f"""{TRAP}, {{ auto_ban = {{ failures = 2; within = "1s"; }}; respond = {{ status = 401; }}; }},
+    node = start(site, f"""{TRAP}, {{ auto_ban = {{ failures = 2; per = "1s"; }}; respond = {{ status = 401; }}; }},
         {{ path = "/short"; auto_ban = {{ failures = 1; duration = "1s"; }}; respond = {{ status = 401; }}; }}""")
     request("192.0.2.1")
     request("192.0.2.2", "/short")

@@ -139,7 +139,7 @@ def lab(tmp_path):
 
 def test_backend_node(lab):
     lab.load(BACKEND_NODE + f"""firewall = {{ members = ["{MEMBER}"];
-        ports = ( 9100, {{ port = "60000-60001"; protocol = "udp"; from = ["{NEIGHBOUR}"]; }} ); }};""")
+        ports = ( 9100, {{ port = "60000-60001"; protocol = "udp"; allow = ["{NEIGHBOUR}"]; }} ); }};""")
     lab.check(TCP, 443, [BALANCER, BALANCER6], [PUBLIC, PUBLIC6, VPN])
     lab.check(TCP, 80, [BALANCER], [PUBLIC])
     lab.check(UDP, 443, [], [BALANCER])

@@ -69,7 +69,7 @@ def services(node, request):
     node.template += f"""discovery = {{ docker = {{ socket = "{docker.path}"; entrypoint = "web"; }}; }};
         acme = {{ agree_tos = true; directory = "{ca.directory}"; ca = "{ca.ca_file}"; challenge = "dns-01";
                   dns = {{ provider = "cloudflare"; token_file = "{token}"; api_url = "{cloudflare.url}";
-                           resolvers = "{ca.dns.resolver}"; propagation_delay = 0; }}; }};"""
+                           nameservers = "{ca.dns.resolver}"; propagation_delay = 0; }}; }};"""
     return SimpleNamespace(ca=ca, docker=docker, token=token)
 
 

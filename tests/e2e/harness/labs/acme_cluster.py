@@ -129,7 +129,7 @@ class AcmeCluster:
         self.challenge = f'challenge = "{challenge}";'
         if challenge == "dns-01":
             self.challenge += (f'dns = {{ provider = "cloudflare"; token_file = "{self.token}"; '
-                               f'api_url = "{self.cloudflare.url}"; resolvers = "{self.ca.dns.resolver}"; '
+                               f'api_url = "{self.cloudflare.url}"; nameservers = "{self.ca.dns.resolver}"; '
                                'propagation_delay = 0; };')
         values = dict(directory=self.ca.directory, ca=self.ca.ca_file, acme=self.challenge, tls="acme = true;",
                       hosts=", ".join(f'"{host}"' for host in hosts), routes="", top="",

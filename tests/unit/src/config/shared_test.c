@@ -361,3 +361,33 @@ Test(shared, local_file_may_refer_to_a_revision_that_is_still_missing)
 	case_file("t.conf", LOCAL "listeners = ( { name = \"l\"; bnid = 8080; } );");
 	cr_expect_null(start(config_load));
 }
+
+/* --- what only an accepted revision may contain --- */
+
+static void expect_current_names(void)
+{
+	cr_assert(loaded, "%s", error());
+	cr_expect_eq(loaded->middleware->auto_ban.within_ms, 7000);
+	cr_expect_eq(loaded->acme.dns.n_resolvers, 1);
+	cr_expect_eq(loaded->firewall.ports[1].n_from, 2);
+}
+
+Test(shared, renamed_keys_load_only_in_an_accepted_revision)
+{
+	load(LOCAL, "listeners = ( { mode = \"http\"; bind = 8080; servers = \"127.0.0.1:81\";\n"
+		    "auto_ban = { within = \"7s\"; }; } );\n"
+		    "acme = { directory = \"https://127.0.0.1:1/\"; dns = { provider = \"exec\";\n"
+		    "program = \"/bin/true\"; resolvers = \"127.0.0.1\"; }; };\n"
+		    "firewall = { ports = ( 80, { port = 22; from = [\"::1\", \"::2\"]; } ); };");
+	cr_expect_null(loaded);
+	cr_expect_eq(report.n_errors, 3);
+	forget();
+	loaded = config_load_accepted_revision(running, revision->bytes, NULL, NULL, &report);
+	expect_current_names();
+	store(revision->bytes);
+	start(config_load);
+	expect_current_names();
+	case_file("t.conf", LOCAL "firewall = { ports = ( { port = 23; from = \"::1\"; } ); };");
+	start(config_load);
+	expect_error("t.conf:2: firewall.ports[");
+}

@@ -334,17 +334,13 @@ Test(config_spelling, off_removes_every_limit_and_timeout)
 	expect_error(SERVER("address = '10.0.0.1:80'; max_connections = 'none';"), ", or \"off\"");
 }
 
-Test(config_spelling, old_key_names_still_work)
+Test(config_spelling, renamed_key_is_refused_with_its_current_name)
 {
-	struct config *old = load(ROUTE("auto_ban = { within = '1m'; };"));
-	struct config *new = load(ROUTE("auto_ban = { per = '1m'; };"));
-
-	cr_expect_eq(old->middleware->auto_ban.within_ms, 60000);
-	cr_expect_eq(old->middleware->auto_ban.id, new->middleware->auto_ban.id);
-	config_free(old);
-	config_free(new);
-	expect_error(ROUTE("auto_ban = { per = '1m'; within = '1m'; };"),
-		"within: is the old name of per");
+	expect_error(ROUTE("auto_ban = { within = '1m'; };"), "within: unknown key; use \"per\"");
+	expect_error("acme = { dns = { provider = 'exec'; resolvers = '127.0.0.1'; }; };",
+		"resolvers: unknown key; use \"nameservers\"");
+	expect_error("firewall = { ports = ( { port = 22; from = '10.0.0.0/8'; } ); };",
+		"from: unknown key; use \"allow\"");
 }
 
 Test(config_spelling, quoted_variables_expand_unless_the_text_is_valid_as_it_stands)

@@ -2,31 +2,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <iconv.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
 /* A BOM can start any line, because users concatenate files. */
-static const char *const padding[] = {" ", "\t", "\xc2\xa0", "\xef\xbb\xbf", "\x1a"};
-
-/* Returns the converted text in `out`, or `in` itself if it is not UTF-16. */
-static struct span decode_utf16(struct span in, char *out)
-{
-	char *from = (char *)(uintptr_t)in.p, *to = out;
-	size_t left = in.n, room = textfile_capacity(in.n) - 1;
-	iconv_t converter;
-
-	if (in.n < 2 || (memcmp(in.p, "\xff\xfe", 2) != 0 && memcmp(in.p, "\xfe\xff", 2) != 0))
-		return in;
-	converter = iconv_open("UTF-8", "UTF-16");
-	if ((intptr_t)converter == -1)
-		return in;
-	iconv(converter, &from, &left, &to, &room);
-	iconv_close(converter);
-	return left == 0 ? span_of(out, (size_t)(to - out)) : in;
-}
+static const char *const padding[] = {" ", "\t", "\xc2\xa0", TEXTFILE_BOM, "\x1a"};
 
 static bool trim_once(struct span *line)
 {
@@ -49,7 +31,6 @@ size_t textfile_normalize(struct span in, char *out)
 {
 	size_t at = 0, n = 0;
 
-	in = decode_utf16(in, out);
 	while (at < in.n) {
 		struct span line = span_of(in.p + at, 0);
 
@@ -107,15 +88,12 @@ static int read_to_end(int fd, size_t max, struct textfile *f)
 
 static int normalize_file(struct textfile *f)
 {
-	size_t capacity = textfile_capacity(f->size);
-	struct textfile normal = {malloc(capacity), 0, f->stat};
+	size_t size = f->size;
 
-	if (!normal.text)
-		return ENOMEM;
-	normal.size = textfile_normalize(span_of(f->text, f->size), normal.text);
-	explicit_bzero(normal.text + normal.size, capacity - normal.size);
-	textfile_release(f);
-	*f = normal;
+	if (textfile_is_utf16(span_of(f->text, size)))
+		return EILSEQ;
+	f->size = textfile_normalize(span_of(f->text, size), f->text);
+	explicit_bzero(f->text + f->size, size - f->size);
 	return 0;
 }
 
@@ -177,5 +155,7 @@ const char *textfile_error(int error, const char *too_large)
 {
 	if (error == EFBIG)
 		return too_large;
+	if (error == EILSEQ)
+		return TEXTFILE_IS_UTF16;
 	return error == EINVAL ? "it is not a regular file" : strerror(error);
 }

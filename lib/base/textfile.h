@@ -7,8 +7,11 @@
 
 #include <sys/stat.h>
 
+#define TEXTFILE_BOM "\xef\xbb\xbf" /* the byte order mark (BOM) of UTF-8 */
+#define TEXTFILE_IS_UTF16 "it is encoded as UTF-16; save it as UTF-8"
+
 enum textfile_flag {
-	TEXTFILE_NORMALIZE = 1, /* apply textfile_normalize() */
+	TEXTFILE_NORMALIZE = 1, /* apply textfile_normalize(), and refuse UTF-16 with EILSEQ */
 	TEXTFILE_STREAM = 2,	/* accept and wait for pipes and devices; "-" is standard input */
 	TEXTFILE_NO_LINK = 4,	/* refuse a symbolic link */
 };
@@ -36,17 +39,26 @@ void textfile_release(struct textfile *f);
 /* Describes an error of textfile_read(). Returns `too_large` for EFBIG. */
 const char *textfile_error(int error, const char *too_large);
 
-/* Returns the size of the output buffer that `n` input bytes need. */
-static inline size_t textfile_capacity(size_t n)
+/* Returns the text without the BOM at its start, if it has one. */
+static inline struct span textfile_skip_bom(struct span text)
 {
-	return n + n / 2 + 1;
+	size_t n = strlen(TEXTFILE_BOM);
+
+	return text.n >= n && memcmp(text.p, TEXTFILE_BOM, n) == 0 ? span_of(text.p + n, text.n - n)
+								   : text;
+}
+
+/* Tests for the BOM of UTF-16, so that the caller can refuse the text with TEXTFILE_IS_UTF16. */
+static inline bool textfile_is_utf16(struct span text)
+{
+	return text.n >= 2 &&
+	       (memcmp(text.p, "\xff\xfe", 2) == 0 || memcmp(text.p, "\xfe\xff", 2) == 0);
 }
 
 /* Copies `in` to `out` with these changes, appends a NUL, and returns the length:
- *  - valid UTF-16 that starts with a byte order mark (BOM) becomes UTF-8;
  *  - CRLF and CR become LF, so line numbers stay as an editor shows them;
  *  - spaces, tabs, no-break spaces, BOMs and Ctrl-Z are removed from both ends of each line.
- * The buffers must not overlap. */
+ * `out` has in.n + 1 bytes, and may be the buffer of `in`. */
 size_t textfile_normalize(struct span in, char *out);
 
 #endif

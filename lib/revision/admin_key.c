@@ -102,12 +102,15 @@ static bool read_secret(const char *line, const char *label, uint8_t *ret, bool 
 
 const char *admin_key_parse(struct span text, struct admin_key *ret)
 {
-	char lines[FILE_MAX + FILE_MAX / 2 + 1] = "", *rest = lines;
+	char lines[FILE_MAX + 1] = "", *rest = lines;
 	uint8_t seed[SECRET_BYTES];
 	bool has_seed = false, is_valid = text.n <= FILE_MAX;
 
 	*ret = (struct admin_key){0};
-	is_valid = is_valid && textfile_normalize(text, lines) < sizeof(lines);
+	if (textfile_is_utf16(text))
+		return TEXTFILE_IS_UTF16;
+	if (is_valid)
+		textfile_normalize(text, lines);
 	while (is_valid && rest) {
 		const char *line = strsep(&rest, "\n");
 

@@ -185,10 +185,14 @@ static bool parse_text(struct reading *r, struct span text)
 
 static bool parse_raw_text(struct reading *r, struct span raw)
 {
-	char *text = sodium_malloc(textfile_capacity(raw.n));
-	bool ok = text ? parse_text(r, span_of(text, textfile_normalize(raw, text)))
-		       : refuse(r, "out of memory");
+	char *text;
+	bool ok;
 
+	if (textfile_is_utf16(raw))
+		return refuse(r, TEXTFILE_IS_UTF16);
+	text = sodium_malloc(raw.n + 1);
+	ok = text ? parse_text(r, span_of(text, textfile_normalize(raw, text)))
+		  : refuse(r, "out of memory");
 	sodium_free(text);
 	return ok;
 }

@@ -1,6 +1,7 @@
 #include "traefik/pairs.h"
 
 #include "base/redact.h"
+#include "base/textfile.h"
 #include "traefik/spelling.h"
 
 #include <arpa/inet.h>
@@ -89,10 +90,10 @@ const char *traefik_network(struct arena *a, const char *text)
 
 static const char *trim(struct arena *a, const char *text, size_t n)
 {
-	if (n >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0) {
-		text += 3;
-		n -= 3;
-	}
+	struct span rest = textfile_skip_bom(span_of(text, n));
+
+	text = (const char *)rest.p;
+	n = rest.n;
 	for (; n > 0 && strchr(BLANKS, *text); n--)
 		text++;
 	while (n > 0 && strchr(BLANKS, text[n - 1]))

@@ -257,8 +257,10 @@ bool job_uses(const struct job *job, const char *challenge)
 char *job_read_secret(const struct job_secret *secret, const char *what, struct failure *f)
 {
 	struct textfile file = {0};
-	char text[2 * SECRET_MAX];
-	int error = secret->file ? textfile_read(secret->file, SECRET_MAX, 0, &file) : 0;
+	char text[SECRET_MAX + 1];
+	int error = secret->file
+			    ? textfile_read(secret->file, SECRET_MAX, TEXTFILE_NORMALIZE, &file)
+			    : 0;
 	struct span raw = secret->file ? span_of(file.text, file.size) : span_str(secret->value);
 	bool valid, fits = error != EFBIG && raw.n <= SECRET_MAX;
 	size_t start = 0, end = fits ? textfile_normalize(raw, text) : 0;

@@ -45,7 +45,8 @@ static bool read_file(struct users *u, char *why)
 
 	u->read_at = mono_now();
 	error = textfile_read(u->path, FILE_MAX, TEXTFILE_NORMALIZE, &file);
-	u->text = file.text;
+	u->text =
+		error == EILSEQ ? strdup("") : file.text; /* UTF-16 is readable, but has no users */
 	u->as_read = file.stat;
 	u->is_missing = error == ENOENT || error == ENOTDIR;
 	if (error == EINVAL)
@@ -287,14 +288,16 @@ struct users *users_parse_file(struct span contents, char why[USERS_WHY_MAX])
 	if (!u)
 		return NULL;
 	u->count = 1;
-	u->text = malloc(textfile_capacity(contents.n));
+	u->text = malloc(contents.n + 1);
 	u->all = calloc(USERS_MAX, sizeof(*u->all));
 	if (!u->text || !u->all) {
 		users_drop(u);
 		return NULL;
 	}
 	size = textfile_normalize(contents, u->text);
-	if (strlen(u->text) < size)
+	if (textfile_is_utf16(contents))
+		refuse(u->problem, TEXTFILE_IS_UTF16);
+	else if (strlen(u->text) < size)
 		refuse(u->problem, "the file contains a NUL byte; save it as UTF-8");
 	read_lines(u);
 	sort(u);

@@ -66,7 +66,8 @@ static void forbid_socket_files(void)
 /* At their first use, these load files or modules that the keeper would deny. */
 static void initialize_libraries(void)
 {
-	static iconv_t volatile utf16; /* an open converter keeps its module loaded */
+	/* An open converter keeps its module loaded, for config_migrate_users(). */
+	static iconv_t volatile utf16;
 
 	OPENSSL_init_ssl(OPENSSL_INIT_LOAD_CONFIG, NULL);
 	tzset();

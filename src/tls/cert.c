@@ -29,7 +29,7 @@ static bool is_shortage(int error)
 
 static const char *file_error(int error)
 {
-	return error == EINVAL ? "not a regular file" : strerror(error);
+	return error == EINVAL ? "not a regular file" : textfile_error(error, strerror(EFBIG));
 }
 
 static bool refuse(char why[CERT_WHY_MAX], const char *text)

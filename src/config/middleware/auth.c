@@ -2,6 +2,7 @@
 #include "config/middleware/internal.h"
 #include "config/reader/placement.h"
 #include "config/reader/tree.h"
+#include "config/shared/migrate.h"
 #include "config/shared/source.h"
 #include "config/users.h"
 #include "http/bytes.h"
@@ -50,7 +51,8 @@ static void read_shared_users(
 			auth->users = users_use(m->auth.users);
 			return;
 		}
-	auth->users = users_parse_file(file->data, why);
+	auth->users = users_parse_file(
+		r->is_accepted ? config_migrate_users(r, file->data) : file->data, why);
 	if (!auth->users)
 		config_error_why(r, s, why, USERS_EXPECTED);
 	else if (users_warning(auth->users))

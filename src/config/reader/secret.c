@@ -54,11 +54,12 @@ static const char *extract(
 {
 	struct span line;
 
+	if (textfile_is_utf16(text))
+		return TEXTFILE_IS_UTF16;
 	if (memchr(text.p, '\0', text.n) || !find_line(text, scratch, &line))
 		return "it has several lines or a NUL byte";
-	if (trim == SECRET_TRIM_BOM && text_starts((const char *)line.p, CONFIG_SECRET_BOM))
-		line = span_of(
-			line.p + strlen(CONFIG_SECRET_BOM), line.n - strlen(CONFIG_SECRET_BOM));
+	if (trim == SECRET_TRIM_BOM)
+		line = textfile_skip_bom(line);
 	if (line.n == 0)
 		return "it is empty";
 	if (line.n > max)
@@ -72,21 +73,17 @@ const char *config_load_secret(
 	const char *path, size_t max, enum config_secret_trim trim, char *ret)
 {
 	struct textfile file;
-	int error = textfile_read(path, max + PADDING_MAX, 0, &file);
-	size_t capacity = textfile_capacity(file.size);
-	char *scratch = error ? NULL : malloc(capacity + textfile_capacity(capacity));
-	struct span text = span_of(file.text, file.size);
+	int error = textfile_read(
+		path, max + PADDING_MAX, trim == SECRET_TRIM_ALL ? TEXTFILE_NORMALIZE : 0, &file);
+	char *scratch = error ? NULL : malloc(file.size + 1);
 	const char *why;
 
 	if (!scratch) {
 		textfile_release(&file);
 		return textfile_error(error ? error : ENOMEM, "it is too long");
 	}
-	/* A file with NUL bytes may be in UTF-16. */
-	if (trim == SECRET_TRIM_ALL || strlen(file.text) < file.size)
-		text = span_of(scratch, textfile_normalize(text, scratch));
-	why = extract(text, max, trim, scratch + capacity, ret);
-	explicit_bzero(scratch, capacity + textfile_capacity(capacity));
+	why = extract(span_of(file.text, file.size), max, trim, scratch, ret);
+	explicit_bzero(scratch, file.size + 1);
 	free(scratch);
 	textfile_release(&file);
 	return why;

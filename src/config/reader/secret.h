@@ -4,8 +4,6 @@
 
 #include "config/reader/reader.h"
 
-#define CONFIG_SECRET_BOM "\xef\xbb\xbf"
-
 /* What to remove from the secret's own line. Line endings and blank lines are always removed. */
 enum config_secret_trim {
 	SECRET_TRIM_NOTHING, /* any byte may be part of the secret */
@@ -14,8 +12,7 @@ enum config_secret_trim {
 };
 
 /* Returns the file's only line that is not blank, of 1 to `max` bytes, in r->arena. Otherwise
- * reports an error that omits the contents, and returns NULL. A file in UTF-16 is decoded, and
- * always trimmed as with SECRET_TRIM_ALL. */
+ * reports an error that omits the contents, and returns NULL. */
 const char *config_read_secret_file(struct config_reader *r, const config_setting_t *s, size_t max,
 	enum config_secret_trim trim);
 

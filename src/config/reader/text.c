@@ -15,7 +15,6 @@
 #include <unistd.h>
 
 #define BLANKS " \t\r"
-#define UTF8_BOM "\xef\xbb\xbf"
 
 struct line {
 	const char *file;
@@ -84,13 +83,13 @@ static void stop(struct reading *r, const char *message)
 static const char *check_encoding(struct frame *f)
 {
 	char *p = f->contents.buf;
+	struct span text = span_of(p, f->contents.len);
 
 	if (!p)
 		return NULL;
-	if (strncmp(p, "\xff\xfe", 2) == 0 || strncmp(p, "\xfe\xff", 2) == 0)
-		return "it is encoded as UTF-16; save it as UTF-8";
-	if (strncmp(p, UTF8_BOM, 3) == 0)
-		f->offset = 3;
+	if (textfile_is_utf16(text))
+		return TEXTFILE_IS_UTF16;
+	f->offset = text.n - textfile_skip_bom(text).n;
 	if (!strchr(p, '\n'))
 		while ((p = strchr(p, '\r')) != NULL)
 			*p = '\n';

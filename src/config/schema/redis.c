@@ -2,6 +2,7 @@
 #include "config/schema/groups.h"
 
 #include "base/redact.h"
+#include "base/textfile.h"
 #include "config/reader/placement.h"
 #include "config/reader/secret.h"
 #include "config/schema/address.h"
@@ -103,7 +104,7 @@ static void read_password_file(struct config_reader *r, const config_setting_t *
 	else
 		redis->password = config_read_secret_file(r, s, WORD_MAX, SECRET_TRIM_NOTHING);
 	/* The mark stays, because Redis may get its password from the same file. */
-	if (redis->password && text_starts(redis->password, CONFIG_SECRET_BOM))
+	if (redis->password && text_starts(redis->password, TEXTFILE_BOM))
 		config_warning(r, s,
 			"the file starts with a byte order mark (BOM), which is sent as part of "
 			"the "

@@ -8,4 +8,7 @@
 /* Gives the renamed keys in the group CONFIG_SHARED_GROUP of `root` their current names. */
 void config_migrate_keys(struct config_reader *r, const config_setting_t *root);
 
+/* Returns a users file in UTF-16 as UTF-8, in r->scratch. Returns any other file as it is. */
+struct span config_migrate_users(struct config_reader *r, struct span file);
+
 #endif

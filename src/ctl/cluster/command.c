@@ -379,10 +379,15 @@ static int run_join(const struct request *q, const char *text)
 	struct textfile input = {0};
 	struct token t;
 	const char *error;
+	int failure = 0;
 
-	if (strcmp(text, "-") == 0 && textfile_read("-", TOKEN_TEXT_SIZE,
-					      TEXTFILE_STREAM | TEXTFILE_NORMALIZE, &input) != 0)
-		return refuse(EXIT_FAILURE, "cannot read a token from standard input");
+	if (strcmp(text, "-") == 0)
+		failure = textfile_read(
+			"-", TOKEN_TEXT_SIZE, TEXTFILE_STREAM | TEXTFILE_NORMALIZE, &input);
+	if (failure) {
+		cluster_files_fail("read a token from", "standard input", failure);
+		return EXIT_FAILURE;
+	}
 	error = token_decode_pasted(input.text ? input.text : text, &t);
 	textfile_release(&input);
 	if (error)

@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <string.h>
 
-#define BOM "\xef\xbb\xbf"
 #define TOO_LARGE "the file is too large; the limit is 4 MiB"
 
 enum { NAME_MAX_BYTES = 63 };
@@ -20,18 +19,21 @@ const char *import_decode(
 
 	if (bytes.n > IMPORT_FILE_MAX)
 		return TOO_LARGE;
+	if (textfile_is_utf16(bytes))
+		return TEXTFILE_IS_UTF16;
 	if (bytes.n && memchr(bytes.p, 0, bytes.n))
 		return "found a NUL byte; expected UTF-8 text, not UTF-16 or a binary file";
 	text = arena_alloc(im->arena, bytes.n + 1);
-	for (size_t i = 0; i < bytes.n; i++) {
-		bool line_start = n == 0 || text[n - 1] == '\n';
+	/* A BOM can start any line, because users concatenate files. */
+	for (bytes = textfile_skip_bom(bytes); bytes.n > 0;) {
+		char c = (char)bytes.p[0];
 
-		if (line_start && bytes.n - i >= 3 && memcmp(bytes.p + i, BOM, 3) == 0)
-			i += 2;
-		else if (bytes.p[i] != '\r')
-			text[n++] = (char)bytes.p[i];
-		else if (i + 1 == bytes.n || bytes.p[i + 1] != '\n')
-			text[n++] = '\n';
+		bytes = span_of(bytes.p + 1, bytes.n - 1);
+		if (c == '\r' && bytes.n > 0 && bytes.p[0] == '\n')
+			continue;
+		text[n++] = (char)(c == '\r' ? '\n' : c);
+		if (text[n - 1] == '\n')
+			bytes = textfile_skip_bom(bytes);
 	}
 	*ret = (struct import_file){arena_strdup(im->arena, name), text};
 	return NULL;

@@ -33,7 +33,7 @@ static void describe_configuration(
 /* Returns the lines between newlines, from malloc(), or NULL. */
 static char *framed_lines(struct span data)
 {
-	char *text = calloc(1, textfile_capacity(data.n) + 2);
+	char *text = calloc(1, data.n + 3);
 
 	if (text) {
 		text[0] = '\n';

@@ -18,8 +18,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define UTF8_BOM "\xef\xbb\xbf"
-
 int collection_read(struct arena *a, const char *path, unsigned flags, struct span *ret)
 {
 	struct textfile file;
@@ -257,13 +255,15 @@ bool collection_read_text(struct collection *c, struct text *t)
 	bool ok = draft_check_file(&(struct revision_file){t->path, t->data});
 	struct conf_token token;
 
-	t->data = with_line_feeds(c->arena, t->data);
+	if (textfile_is_utf16(t->data)) {
+		fprintf(stderr, "aegisctl: %s: " TEXTFILE_IS_UTF16 "\n", t->path);
+		return false;
+	}
+	t->data = with_line_feeds(c->arena, textfile_skip_bom(t->data));
 	if (memchr(t->data.p, '\0', t->data.n)) {
 		fprintf(stderr, "aegisctl: %s has a NUL byte; save it as UTF-8 text\n", t->path);
 		return false;
 	}
-	if (text_starts((const char *)t->data.p, UTF8_BOM))
-		t->data = span_of(t->data.p + strlen(UTF8_BOM), t->data.n - strlen(UTF8_BOM));
 	t->copied = t->data.p;
 	c->tokens.rest = t->data;
 	while (ok && conf_next_token(&c->tokens, &token)) {

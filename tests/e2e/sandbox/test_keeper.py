@@ -315,14 +315,6 @@ def test_a_shortage_gives_no_successor_without_a_filter(node, outer_filter):
     assert node.get() == "hello"
 
 
-def test_a_reload_reads_the_first_file_in_utf16(node):
-    pem = node.start().write_certificate(node.folder / "site.pem")
-    pem.write_bytes(pem.read_text().encode("utf-16"))
-    node.reload(listeners=f""", {{ name = "secure"; mode = "http"; bind = "*:443"; tls = {{ certificates = "{pem}"; }};
-                                  routes = ( {{ host = "aegisagent.ai"; respond = {{}}; }} ); }}""")
-    assert str(pem) in node.ask("show certs")
-
-
 def test_the_filter_is_installed_without_the_seccomp_call(node, outer_filter):
     assert is_confined(node.start(prefix=(outer_filter, "allow")).pid)
     node.upgrade()

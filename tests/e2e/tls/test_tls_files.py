@@ -15,7 +15,7 @@ from harness.labs.mtls_lab import KEY, Ca
 
 ENCODINGS = {
     "bom": lambda text: text.encode("utf-8-sig"),
-    "utf16": lambda text: text.replace("\n", "\r\n").encode("utf-16"),
+    "crlf": lambda text: text.replace("\n", "\r\n").encode(),
     "cr": lambda text: text.replace("\n", "\r").encode(),
     "indented": lambda text: "".join(f"    {line} \n" for line in text.splitlines()).encode(),
 }
@@ -229,7 +229,7 @@ def htpasswd(user, password):
     return subprocess.check_output(["htpasswd", "-nim", user], input=password.encode()).decode()
 
 
-def test_pem_and_users_files_load_in_any_encoding(front):
+def test_pem_and_users_files_load_as_editors_save_them(front):
     issued, routes = {}, ""
     for name, encode in ENCODINGS.items():
         issued[name] = front.install("certs", {f"{name}.pem": "leaf ca key"}, front.issue(f"{name}.test"), encode)
@@ -240,6 +240,16 @@ def test_pem_and_users_files_load_in_any_encoding(front):
             shown = front.s_client(f"{name}.test", "-showcerts")
             assert parts["leaf"] in shown and parts["ca"] in shown, name
             assert front.login(f"/{name}", "zoë", "one") == front.login(f"/{name}", "bob", "two") == 200, name
+
+
+def test_a_users_file_that_becomes_utf16_admits_nobody(front):
+    users = front.folder / "users"
+    users.write_text(htpasswd("bob", "two"))
+    with front.running(routes='{ path = "/p"; auth = { users = "users"; }; respond = { body = "ok"; }; },'):
+        assert front.login("/p", "bob", "two") == 200
+        users.write_text(htpasswd("ann", "one"), encoding="utf-16")
+        wait_until(lambda: front.login("/p", "bob", "two") == 401, what="the removed user to be refused")
+        wait_until(lambda: "UTF-16" in front.log.read_text(), what="the cause in the log")
 
 
 def test_apr1_hashes_work_with_a_warning(front):

@@ -1,5 +1,6 @@
 #include "control/monitoring/traffic/format.h"
 
+#include "base/textfile.h"
 #include "base/wire.h"
 
 #include <jansson.h>
@@ -94,10 +95,9 @@ static enum traffic_parse failure_of(const json_error_t *error)
 enum traffic_parse traffic_file_parse(
 	struct span text, struct traffic_totals *ret, char why[TRAFFIC_WHY_SIZE])
 {
-	size_t bom = text.n >= 3 && memcmp(text.p, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+	struct span json = textfile_skip_bom(text);
 	json_error_t error;
-	json_t *root =
-		json_loadb(text.n ? (const char *)text.p + bom : "", text.n - bom, 0, &error);
+	json_t *root = json_loadb(json.n ? (const char *)json.p : "", json.n, 0, &error);
 	enum traffic_parse result;
 
 	if (!root) {

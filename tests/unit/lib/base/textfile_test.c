@@ -7,7 +7,7 @@
 
 static void expect(struct span in, const char *expected)
 {
-	char *out = malloc(textfile_capacity(in.n));
+	char *out = malloc(in.n + 1);
 
 	cr_expect_eq(textfile_normalize(in, out), strlen(expected));
 	cr_expect_str_eq(out, expected);
@@ -26,15 +26,12 @@ Test(textfile, only_the_ends_of_lines_are_trimmed)
 	expect(span_str("voil\xc3\xa0"), "voil\xc3\xa0");
 }
 
-Test(textfile, utf16_becomes_utf8)
+Test(textfile, only_a_whole_byte_order_mark_at_the_start_is_skipped)
 {
-	expect(span_of("\xff\xfex\0\r\0\n\0\xe9\0", 10), "x\n\xc3\xa9");
-	expect(span_of("\xfe\xff\x20\xac\x20\xac", 6), "\xe2\x82\xac\xe2\x82\xac");
-}
-
-Test(textfile, invalid_utf16_is_left_for_the_parser_to_reject)
-{
-	expect(span_str("\xff\xfexyz"), "\xff\xfexyz");
+	cr_expect(span_eq(textfile_skip_bom(span_str(TEXTFILE_BOM "x")), span_str("x")));
+	cr_expect_eq(textfile_skip_bom(span_str("x" TEXTFILE_BOM)).n, 4);
+	cr_expect_eq(textfile_skip_bom(span_of(TEXTFILE_BOM, 2)).n, 2);
+	cr_expect_eq(textfile_skip_bom(span_of(NULL, 0)).n, 0);
 }
 
 /* Reads a temporary file that holds `contents`. */
@@ -48,6 +45,17 @@ static int read_contents(const char *contents, size_t max, unsigned flags, struc
 	error = textfile_read(path, max, flags, ret);
 	unlink(path);
 	return error;
+}
+
+Test(textfile, utf16_is_refused_only_as_text)
+{
+	struct textfile f;
+
+	cr_expect_eq(read_contents("\xff\xfe\xac\x20", 4, TEXTFILE_NORMALIZE, &f), EILSEQ);
+	cr_expect_eq(read_contents("\xfe\xff\x20\xac", 4, TEXTFILE_NORMALIZE, &f), EILSEQ);
+	cr_expect_not_null(strstr(textfile_error(EILSEQ, NULL), "UTF-16"));
+	cr_expect_eq(read_contents("\xff\xfe\xac\x20", 4, 0, &f), 0);
+	textfile_release(&f);
 }
 
 Test(textfile, file_may_reach_the_limit_but_not_exceed_it)

@@ -117,7 +117,8 @@ Test(acme_job, reads_a_secret_as_editors_save_it)
 	AUTO_STRING second = read_token(utf16, sizeof(utf16) - 1, &f);
 
 	cr_assert_str_eq(first, "xyz");
-	cr_assert_str_eq(second, "xyz");
+	cr_assert_null(second);
+	cr_assert_not_null(strstr(f.message, "UTF-16"));
 }
 
 Test(acme_job, rejects_a_malformed_secret_without_quoting_it)

@@ -25,6 +25,7 @@ static struct revision_key key;
 static struct revision *revision;
 static struct config *running, *loaded;
 static struct config_report report;
+static struct span users = {(const uint8_t *)USER, sizeof(USER) - 1};
 
 static void write_cluster_conf(const struct admin_key *trusted, const char *more)
 {
@@ -80,8 +81,8 @@ TestSuite(shared, .init = setup, .fini = teardown);
 
 static struct span make(const char *name, const char *text)
 {
-	struct revision_file files[] = {{"web.conf", span_str(text)}, {"users", span_str(USER)},
-		{"/none/page", span_str("Sorry")}};
+	struct revision_file files[] = {
+		{"web.conf", span_str(text)}, {"users", users}, {"/none/page", span_str("Sorry")}};
 	struct revision_header header = {.number = 7};
 
 	snprintf(header.name, sizeof(header.name), "%s", name);
@@ -390,4 +391,19 @@ Test(shared, renamed_keys_load_only_in_an_accepted_revision)
 	case_file("t.conf", LOCAL "firewall = { ports = ( { port = 23; from = \"::1\"; } ); };");
 	start(config_load);
 	expect_error("t.conf:2: firewall.ports[");
+}
+
+Test(shared, users_in_utf16_load_only_in_an_accepted_revision)
+{
+	uint8_t utf16[2 * sizeof(USER)] = {0xff, 0xfe};
+
+	for (size_t i = 0; USER[i]; i++)
+		utf16[2 + 2 * i] = (uint8_t)USER[i];
+	users = span_of(utf16, sizeof(utf16));
+	load(LOCAL, "listeners = ( { mode = \"http\"; bind = 8080; servers = \"127.0.0.1:81\";\n"
+		    "auth = { users = \"users\"; }; } );");
+	cr_expect(!loaded && strstr(error(), "UTF-16"), "%s", error());
+	store(revision->bytes);
+	cr_assert(start(config_load), "%s", error());
+	cr_expect(users_hash(loaded->listeners[0].middleware->auth.users, span_str("ann")));
 }

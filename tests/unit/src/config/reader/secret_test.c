@@ -110,19 +110,6 @@ Test(config_secret, redis_password_keeps_a_byte_order_mark_with_a_warning)
 		"which is sent as part of the password; save the file as UTF-8 without a BOM");
 }
 
-Test(config_secret, utf16_is_decoded)
-{
-	static const char text[] = "\xff\xfet\0o\0k\0e\0n\0\r\0\n\0 \0\r\0\n\0";
-	FILE *f = fopen("secret", "we");
-
-	fwrite(text, 1, sizeof(text) - 1, f);
-	fclose(f);
-	case_file("url", URL);
-	expect_alert();
-	expect_redis("token");
-	expect_bgp("token");
-}
-
 Test(config_secret, two_values_or_none_are_refused)
 {
 	static const char *const texts[] = {"one\n \ntwo\n", "one\rtwo", " \n \n", "\n", ""};

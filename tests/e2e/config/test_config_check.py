@@ -57,7 +57,8 @@ def test_a_relative_path_ignores_the_working_directory(tmp_path, setting):
     cwd.mkdir()
     (cwd / "file").write_text("neither a certificate nor a user\n")
     subprocess.run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=ca -keyout key -out file" if "ca" in setting else
-                   "echo ann:$(openssl passwd -5 secret) >file", shell=True, cwd=tmp_path, check=True, capture_output=True)
+                   "echo ann:$(openssl passwd -5 secret) >file",
+                   shell=True, cwd=tmp_path, check=True, capture_output=True)
     path = tmp_path / "a.conf"
     path.write_text(f'state_dir = "."; sites = ( {{ host = "http://a.test"; servers = ["127.0.0.1:1"]; {setting} }} );')
     result = run("-c", "-f", path, cwd=cwd)

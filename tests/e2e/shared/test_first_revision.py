@@ -338,7 +338,7 @@ def test_only_an_admin_token_lets_its_node_apply(first, second):
     token = only_token(first(INIT))
     assert only_token(first("aegisctl cluster token --admin")) == token
     plain = join_tokens(first("aegisctl cluster token"))
-    assert len(plain) == 3 and all(text.startswith("aegislb1-") for text in plain.values())
+    assert len(plain) == 3 and all(text.startswith("aegislb2-") for text in plain.values())
     second(f"aegisctl cluster join {plain['both']}; test ! -e {CONF}")
     second(f"aegisctl cluster join {only_token(first('aegisctl cluster token --shared apps'))}")
     assert 'shared = "apps";' in second(f"cat {CONF}")

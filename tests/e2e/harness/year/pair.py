@@ -31,7 +31,8 @@ WILDCARD = "*.apps.example.org"
 CONF = COMMON + CLUSTER + """
 acme = { agree_tos = true; directory = "$ca/directory"; ca = "$shared/root.pem"; import = "$shared/acme.json";
          challenge = "dns-01";
-         dns = { provider = "cloudflare"; token_file = "$shared/token"; api_url = "$dns"; nameservers = "127.0.0.1"; }; };
+         dns = { provider = "cloudflare"; token_file = "$shared/token"; api_url = "$dns";
+                 nameservers = "127.0.0.1"; }; };
 listeners = ( { name = "websecure"; mode = "http"; bind = "*:443"; tls = { acme = []; };
                 routes = ( { host = [$hosts]; acme = true; respond = { body = "ok"; }; } ); } );
 discovery = { docker = { entrypoint = "websecure"; socket = "$dir/docker.sock"; }; };

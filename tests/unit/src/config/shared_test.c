@@ -377,7 +377,8 @@ Test(shared, renamed_keys_load_only_in_an_accepted_revision)
 {
 	load(LOCAL, "listeners = ( { mode = \"http\"; bind = 8080; servers = \"127.0.0.1:81\";\n"
 		    "auto_ban = { within = \"7s\"; }; } );\n"
-		    "acme = { directory = \"https://127.0.0.1:1/\"; dns = { provider = \"exec\";\n"
+		    "acme = { agree_tos = true;\n"
+		    "directory = \"https://127.0.0.1:1/\"; dns = { provider = \"exec\";\n"
 		    "program = \"/bin/true\"; resolvers = \"127.0.0.1\"; }; };\n"
 		    "firewall = { ports = ( 80, { port = 22; from = [\"::1\", \"::2\"]; } ); };");
 	cr_expect_null(loaded);
@@ -388,9 +389,10 @@ Test(shared, renamed_keys_load_only_in_an_accepted_revision)
 	store(revision->bytes);
 	start(config_load);
 	expect_current_names();
-	case_file("t.conf", LOCAL "firewall = { ports = ( { port = 23; from = \"::1\"; } ); };");
+	case_file("t.conf",
+		LOCAL "middleware = ( { name = \"m\"; auto_ban = { within = \"7s\"; }; } );");
 	start(config_load);
-	expect_error("t.conf:2: firewall.ports[");
+	expect_error("t.conf:2: middleware[0].auto_ban.within: unknown key");
 }
 
 Test(shared, users_in_utf16_load_only_in_an_accepted_revision)

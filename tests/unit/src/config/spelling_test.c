@@ -337,9 +337,10 @@ Test(config_spelling, off_removes_every_limit_and_timeout)
 Test(config_spelling, renamed_key_is_refused_with_its_current_name)
 {
 	expect_error(ROUTE("auto_ban = { within = '1m'; };"), "within: unknown key; use \"per\"");
-	expect_error("acme = { dns = { provider = 'exec'; resolvers = '127.0.0.1'; }; };",
+	expect_error(ROUTE("") "acme = { agree_tos = true; dns = { provider = 'exec'; resolvers = "
+			       "'127.0.0.1'; }; };",
 		"resolvers: unknown key; use \"nameservers\"");
-	expect_error("firewall = { ports = ( { port = 22; from = '10.0.0.0/8'; } ); };",
+	expect_error(ROUTE("") "firewall = { ports = ( { port = 22; from = '10.0.0.0/8'; } ); };",
 		"from: unknown key; use \"allow\"");
 }
 

@@ -125,12 +125,12 @@ struct mirror_slot {
 
 _Static_assert(sizeof(struct mirror_slot) == 216, "a hot upgrade inherits the slots");
 
-/* The indexes of a second shared array, of 64-bit words. Older programs have only the first word. */
+/* The indexes of a second shared array, of 64-bit words. */
 enum {
 	MIRROR_WORD_LEASE,   /* the monotonic time until which the programs are active, in ns */
 	MIRROR_WORD_TESTED,  /* the interface on which the egress program last saw a test frame */
 	MIRROR_WORD_TOO_BIG, /* when a server was last sent an ICMP error, in ns */
-	MIRROR_WORD_READS_MACS, /* 1 if the programs know MIRROR_WORD_MACS; set when they are loaded */
+	MIRROR_WORD_READS_MACS, /* set to 1 when the programs are loaded; a hot upgrade requires it */
 	MIRROR_WORD_DROPS = 8,	   /* a counter for each enum mirror_drop */
 	MIRROR_WORD_MACS = 16,	   /* this host's addresses on bridges, up to the first zero */
 	MIRROR_WORD_GATEWAYS = 32, /* two words for each enum mirror_hop; IPv4 is mapped */

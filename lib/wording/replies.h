@@ -10,6 +10,11 @@
 #define REPLY_UNKNOWN_COMMAND "Unknown command"
 #define REPLY_NEEDS_CLUSTER "A shared configuration needs a cluster"
 
+/* Part of the reason for refusing a hot upgrade where only a restart helps. contrib/debian/postinst looks for it. */
+#define REPLY_NEEDS_RESTART                                                                        \
+	"and cannot be upgraded in place. Restart it with `systemctl restart aegislb`; its data "  \
+	"is kept."
+
 /* Complete errors, in HAProxy's words. */
 #define REPLY_NO_SUCH_SERVER "No such server."
 #define REPLY_NO_SUCH_BACKEND "No such backend."

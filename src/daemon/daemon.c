@@ -36,6 +36,7 @@
 #include "sandbox/sanitizer.h"
 #include "sandbox/syslog_relay.h"
 #include "sandbox/watchdog.h"
+#include "wording/replies.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -347,13 +348,22 @@ static bool make_control(struct daemon *d)
 
 /* Without a table to replace them, removes the programs that a killed daemon left behind, unless
  * this is a second instance. */
-static void open_mirror(struct daemon *d)
+static bool open_mirror(struct daemon *d)
 {
+	bool is_outdated;
+
 	d->load->mirror = mirror_host_open(d->config, is_upgrade(d) ? d->sockets.inherit : NULL,
-		d->why_no_mirror, &d->mirror_needs_restart);
+		d->why_no_mirror, &d->mirror_needs_restart, &is_outdated);
+	if (is_outdated) {
+		snprintf(d->why, sizeof(d->why),
+			"The running aegislb has the eBPF programs of an old "
+			"release " REPLY_NEEDS_RESTART);
+		return false;
+	}
 	if (!d->load->mirror && !is_upgrade(d) &&
 		!status_socket_is_served(d->config->status.socket))
 		mirror_host_detach(mirror_host_handle(d->config));
+	return true;
 }
 
 static void warn_unreadable(void *arg, const char *path, int error)
@@ -430,8 +440,7 @@ static bool open_sockets(struct daemon *d)
 	d->sockets.inherit = &d->call->handoff_channel->inherited;
 	/* A failed upgrade costs nothing, because the old process continues. */
 	d->sockets.gaps.accepts_new = c->shared && c->shared->bytes.n > 0 && !is_upgrade(d);
-	open_mirror(d);
-	if (!sockets_prepare(&d->sockets, d->first, d->why, sizeof(d->why)))
+	if (!open_mirror(d) || !sockets_prepare(&d->sockets, d->first, d->why, sizeof(d->why)))
 		return false;
 	d->sockets.is_port_taken = false; /* the start continues without a port of a revision */
 	return cluster_ports_open(c, d->sockets.inherit, &d->ports, d->why, sizeof(d->why)) &&

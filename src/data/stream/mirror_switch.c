@@ -114,7 +114,7 @@ static enum mirror_obstacle prepare(struct conn *c, struct endpoint *to, struct 
 	 * send. */
 	removed = (client.has_timestamps ? 0 : MIRROR_SYN_NO_TIMESTAMPS) |
 		  (client.has_sack ? 0 : MIRROR_SYN_NO_SACK);
-	to->mss = table_of(c)->is_legacy ? client.mss : client.offered_mss;
+	to->mss = client.offered_mss;
 	if (client.mss < to->mss)
 		to->syn_priority =
 			MIRROR_SYN_MSS_PRIORITY | MAX(client.mss, MSS_MIN) << 8 | removed;
@@ -211,7 +211,7 @@ static enum mirror_obstacle describe(struct conn *c, struct mirror_slot *ret)
 {
 	struct mono now = loop_now(c->streams->loop);
 	struct repair_info info[SIDES];
-	uint32_t mss[SIDES], window[SIDES], needed_mss, headers;
+	uint32_t mss[SIDES], window[SIDES], headers;
 	struct addr peer[SIDES], local;
 
 	for (unsigned side = 0; side < SIDES; side++) {
@@ -230,14 +230,12 @@ static enum mirror_obstacle describe(struct conn *c, struct mirror_slot *ret)
 	}
 	ret->has_timestamps = info[CLIENT].has_timestamps;
 	ret->mss = (uint16_t)info[CLIENT].offered_mss;
-	/* The server and its route must accept the segments that the client may send. With older
-	 * programs, the socket hides whether the server accepts more than the client's own MSS. */
-	needed_mss = table_of(c)->is_legacy ? MIN(info[CLIENT].mss, ret->mss) : ret->mss;
+	/* The server and its route must accept the segments that the client may send. */
 	headers = mirror_ip_bytes(&ret->end[SERVER].tuple) + sizeof(((union mirror_l4 *)0)->tcp);
 	if (info[SERVER].has_timestamps != ret->has_timestamps ||
-		info[SERVER].mtu < needed_mss + headers ||
+		info[SERVER].mtu < ret->mss + headers ||
 		!mirror_mss_fits(
-			table_of(c), &peer[SERVER], mss[SERVER], MIN(needed_mss, MSS_MAX), now))
+			table_of(c), &peer[SERVER], mss[SERVER], MIN(ret->mss, MSS_MAX), now))
 		return MIRROR_OPTIONS;
 	/* The packet path rounds each window down to the scale of the other side. */
 	for (unsigned side = 0; side < SIDES; side++)

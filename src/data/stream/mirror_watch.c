@@ -116,8 +116,7 @@ static bool keep_alive(struct conn *c, unsigned side, bool is_heard, bool *probe
 	/* After a takeover, the slot accepts a peer's acknowledgment only once the other peer has
 	 * answered too. A peer also ignores a probe that comes too soon after its last answer. The
 	 * probe is therefore repeated until the slot has caught up. */
-	if (!is_heard && !table_of(c)->is_legacy && silent_ms < CATCH_UP_MS &&
-		MIRROR_LOAD(e->peer_ack) != mirror_last_ack(e))
+	if (!is_heard && silent_ms < CATCH_UP_MS && MIRROR_LOAD(e->peer_ack) != mirror_last_ack(e))
 		*probes = true;
 	/* As on a socket, keepalive does not apply while data is being retransmitted. */
 	if (other->repeats > 0 && mirror_forwarded_end(other) != mirror_last_ack(e) &&

@@ -57,8 +57,7 @@ static bool may_be_lowered(const struct mirror_table *t, struct mono now)
 	struct mono sent = {
 		__atomic_load_n(&t->words[MIRROR_WORD_TOO_BIG], __ATOMIC_RELAXED) / 1000};
 
-	return t->is_legacy ||
-	       (sent.us != 0 && !mono_reached(now, mono_add_ms(sent, ICMP_MEMORY_MS)));
+	return sent.us != 0 && !mono_reached(now, mono_add_ms(sent, ICMP_MEMORY_MS));
 }
 
 bool mirror_mss_fits(struct mirror_table *t, const struct addr *server, uint32_t mss,

@@ -143,7 +143,7 @@ static void send_resets(const struct mirror_table *t, const struct mirror_slot *
 	send_probe(t, s, side, (struct probe){MIRROR_AT_ACKED, true, s->has_timestamps});
 	if (sent != acked)
 		send_probe(t, s, side, (struct probe){MIRROR_AT_SENT, true, s->has_timestamps});
-	if (!t->is_legacy && e->peer_ack != 0 && e->peer_ack != acked && e->peer_ack != sent)
+	if (e->peer_ack != 0 && e->peer_ack != acked && e->peer_ack != sent)
 		send_probe(t, s, side, (struct probe){MIRROR_AT_HEARD, true, s->has_timestamps});
 }
 

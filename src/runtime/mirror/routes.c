@@ -123,7 +123,7 @@ enum mirror_obstacle mirror_routes_update(const struct mirror_table *t, struct m
 	bool exists = get(t, e, 0, &route);
 	unsigned hop;
 
-	if (!exists || !route.is_ethernet || (route.is_local && t->is_legacy)) {
+	if (!exists || !route.is_ethernet) {
 		e->hop = MIRROR_HOP_NONE;
 		return exists ? MIRROR_PATH : MIRROR_ROUTE;
 	}

@@ -43,31 +43,41 @@ static bool is_mirrored(void *table, int fd, const struct addr *to)
 
 static void *map(int fd, size_t size)
 {
-	void *memory = mmap(NULL, size, PROT_READ | PROT_WRITE,
-		fd < 0 ? MAP_PRIVATE | MAP_ANONYMOUS : MAP_SHARED, fd, 0);
+	void *memory = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 
 	return memory == MAP_FAILED ? NULL : memory;
 }
 
-static struct mirror_table *map_table(
-	const int fds[MIRROR_FDS], int link_fd, char *why, size_t why_size)
+/* A process keeps the programs of its predecessor, so they can be of any age. */
+static bool is_outdated(int words_fd)
 {
-	struct mirror_table *t = calloc(1, sizeof(*t));
+	uint64_t reads_macs = 0;
 
+	return mirror_kernel_capacity(words_fd, sizeof(reads_macs)) > 0 &&
+	       (mirror_kernel_get(words_fd, &(uint32_t){MIRROR_WORD_READS_MACS}, &reads_macs) < 0 ||
+		       !reads_macs);
+}
+
+static struct mirror_table *map_table(
+	const int fds[MIRROR_FDS], int link_fd, char *why, size_t why_size, bool *ret_is_outdated)
+{
+	struct mirror_table *t;
+
+	*ret_is_outdated = is_outdated(fds[MIRROR_FD_WORDS]);
+	t = *ret_is_outdated ? NULL : calloc(1, sizeof(*t));
 	if (!t) {
-		snprintf(why, why_size, "out of memory");
+		snprintf(why, why_size,
+			*ret_is_outdated ? "the eBPF programs are outdated" : "out of memory");
 		close_all(fds);
 		if (link_fd >= 0)
 			close(link_fd);
 		return NULL;
 	}
 	memcpy(t->fds, fds, sizeof(t->fds));
-	t->is_legacy =
-		mirror_kernel_capacity(fds[MIRROR_FD_WORDS], sizeof(uint64_t)) < MIRROR_WORDS;
-	t->link_fd = link_fd >= 0 || t->is_legacy ? link_fd : mirror_open_link();
+	t->link_fd = link_fd >= 0 ? link_fd : mirror_open_link();
 	t->capacity = mirror_kernel_capacity(fds[MIRROR_FD_SLOTS], sizeof(*t->slots));
 	t->slots = map(fds[MIRROR_FD_SLOTS], t->capacity * sizeof(*t->slots));
-	t->words = map(t->is_legacy ? -1 : fds[MIRROR_FD_WORDS], MIRROR_WORDS * sizeof(uint64_t));
+	t->words = map(fds[MIRROR_FD_WORDS], MIRROR_WORDS * sizeof(uint64_t));
 	t->routes = mirror_routes_new();
 	t->stalls = mirror_stalls_new();
 	if (t->slots && t->words && t->routes && t->stalls) {
@@ -92,7 +102,7 @@ struct mirror_table *mirror_table_open(uint32_t capacity, char *why, size_t why_
 		if (fds[MIRROR_FD_RAW4] >= 0 && fds[MIRROR_FD_RAW6] >= 0) {
 			mirror_kernel_set(fds[MIRROR_FD_WORDS], &(uint32_t){MIRROR_WORD_READS_MACS},
 				&(uint64_t){1}, false);
-			return map_table(fds, -1, why, why_size);
+			return map_table(fds, -1, why, why_size, &(bool){false});
 		}
 		snprintf(why, why_size, "cannot open a raw socket: %s; it needs CAP_NET_RAW",
 			strerror(errno));
@@ -102,9 +112,9 @@ struct mirror_table *mirror_table_open(uint32_t capacity, char *why, size_t why_
 }
 
 struct mirror_table *mirror_table_inherit(
-	const int fds[MIRROR_FDS], int link_fd, char *why, size_t why_size)
+	const int fds[MIRROR_FDS], int link_fd, char *why, size_t why_size, bool *ret_is_outdated)
 {
-	struct mirror_table *t = map_table(fds, link_fd, why, why_size);
+	struct mirror_table *t = map_table(fds, link_fd, why, why_size, ret_is_outdated);
 
 	if (t)
 		t->cursor = 1;

@@ -29,11 +29,8 @@ enum {
 
 struct mirror_table {
 	int fds[MIRROR_FDS];
-	int link_fd; /* a packet socket for probes; -1: they use the raw sockets */
-	/* The programs were inherited from a release that has only MIRROR_WORD_LEASE. They ignore
-	 * gateways and MTUs, count no drops and cannot reach a local peer. */
-	bool is_legacy;
-	uint64_t *words; /* MIRROR_WORDS; private memory if is_legacy */
+	int link_fd;	 /* a packet socket for probes; -1: they use the raw sockets */
+	uint64_t *words; /* MIRROR_WORDS */
 	struct mirror_routes *routes;
 	struct mirror_stalls *stalls;
 	struct mirror_slot *slots;
@@ -52,9 +49,9 @@ struct mirror_table {
 struct mirror_table *mirror_table_open(uint32_t capacity, char *why, size_t why_size);
 
 /* Continues with the table of a previous process. Takes ownership of the descriptors. `link_fd` may
- * be -1. */
+ * be -1. Returns NULL and sets *ret_is_outdated if this program cannot work with those eBPF programs. */
 struct mirror_table *mirror_table_inherit(
-	const int fds[MIRROR_FDS], int link_fd, char *why, size_t why_size);
+	const int fds[MIRROR_FDS], int link_fd, char *why, size_t why_size, bool *ret_is_outdated);
 
 /* Closes the table and leaves the programs attached. Accepts NULL. Open and close the table while no
  * worker runs. */

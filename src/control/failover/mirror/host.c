@@ -45,11 +45,11 @@ static bool survives_bpf(void)
 }
 
 struct mirror_table *mirror_host_open(const struct config *c, struct inherit *inherit,
-	char why[MIRROR_WHY_MAX], bool *ret_needs_restart)
+	char why[MIRROR_WHY_MAX], bool *ret_needs_restart, bool *ret_is_outdated)
 {
 	int fds[MIRROR_FDS], link_fd = -1;
 
-	*ret_needs_restart = false;
+	*ret_needs_restart = *ret_is_outdated = false;
 	why[0] = '\0';
 #ifndef HAVE_MIRROR
 	snprintf(why, MIRROR_WHY_MAX, "this build has no libbpf");
@@ -57,7 +57,7 @@ struct mirror_table *mirror_host_open(const struct config *c, struct inherit *in
 #endif
 	if (inherit_take(inherit, MIRROR_LAYOUT, fds, MIRROR_FDS)) {
 		inherit_take(inherit, MIRROR_LINK_NAME, &link_fd, 1);
-		return mirror_table_inherit(fds, link_fd, why, MIRROR_WHY_MAX);
+		return mirror_table_inherit(fds, link_fd, why, MIRROR_WHY_MAX, ret_is_outdated);
 	}
 	if (inherit || !mirror_is_wanted(c)) {
 		snprintf(why, MIRROR_WHY_MAX,
@@ -264,7 +264,7 @@ bool mirror_host_attach(
 	struct mirror_links *links, const struct mirror_table *t, const struct config *c)
 {
 	struct scan s = {.table = t, .before = links, .after.handle = links->handle};
-	bool uses_loopback = c->cluster.n_vips > 0 && !t->is_legacy;
+	bool uses_loopback = c->cluster.n_vips > 0;
 	struct ifaddrs *all;
 	size_t n_vip_links;
 

@@ -33,9 +33,10 @@ bool mirror_is_wanted(const struct config *c);
 
 /* Opens the table if a listener needs it. A hot upgrade passes `inherit`, and only continues with the
  * old process's table. Call before privileges are dropped. Returns NULL and explains if there is none.
- * `ret_needs_restart` then tells whether a restart is all that it takes. */
+ * `ret_needs_restart` then tells whether a restart is all that it takes, and `ret_is_outdated` whether
+ * the old process has eBPF programs that rule out the upgrade. */
 struct mirror_table *mirror_host_open(const struct config *c, struct inherit *inherit,
-	char why[MIRROR_WHY_MAX], bool *ret_needs_restart);
+	char why[MIRROR_WHY_MAX], bool *ret_needs_restart, bool *ret_is_outdated);
 
 /* Derives the handle from the status socket, which two daemons cannot share. */
 uint32_t mirror_host_handle(const struct config *c);

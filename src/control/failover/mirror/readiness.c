@@ -123,8 +123,6 @@ static enum mirror_refusal check_standby(
 	if (refusal != MIRROR_REFUSAL_NONE)
 		return refusal;
 	exists = mirror_routes_get(m->table, &side->local, &side->peer, 0, &route);
-	if (exists && route.is_local && m->table->is_legacy)
-		return MIRROR_REFUSAL_NOT_ETHERNET;
 	if (exists && route.is_local)
 		return sock_diag_has_connection(&side->peer, &side->local)
 			       ? check_link(

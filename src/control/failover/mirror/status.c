@@ -108,9 +108,8 @@ const char *mirror_diagnose(const struct mirror *m, struct textbuf *out)
 
 /* --- problems --- */
 
-const char *const mirror_problem_kinds[] = {"mirror_unavailable", "mirror_outdated",
-	"mirror_interface", "mirror_stall", "mirror_fallback", "mirror_peer", "mirror_unmovable",
-	NULL};
+const char *const mirror_problem_kinds[] = {"mirror_unavailable", "mirror_interface",
+	"mirror_stall", "mirror_fallback", "mirror_peer", "mirror_unmovable", NULL};
 
 PROBLEM_KIND(mirror_peer, PROBLEM_WARNING,
 	"Another balancer cannot store or carry mirrored connections.", "See its `show problems`.");
@@ -137,8 +136,6 @@ PROBLEM_KIND(mirror_unavailable, PROBLEM_WARNING,
 	"Remove the reported cause, and restart.");
 PROBLEM_KIND(mirror_capacity, PROBLEM_WARNING, "`limits.mirrored_connections` has changed.",
 	"Restart aegislb.");
-PROBLEM_KIND(mirror_outdated, PROBLEM_NOTICE,
-	"A hot upgrade has kept the previous release's eBPF programs.", "Restart aegislb.");
 
 /* These states are normal for a moment while a peer starts, and during a rolling upgrade. */
 static void report_peers(const struct mirror *m, struct problems *list)
@@ -232,10 +229,6 @@ static void report_ports(const struct mirror *m, struct problems *list)
 			"the firewall may drop mirrored packets from this interface: the packet "
 			"path covers only %d bridges with %d ports in all",
 			MIRROR_MACS, MIRROR_LINKS_MAX);
-	if (ports->n > 0 && !m->table->is_legacy && !m->table->words[MIRROR_WORD_READS_MACS])
-		problems_add(list, &problem_mirror_outdated, NULL,
-			"a hot upgrade has kept the previous release's packet path, so the "
-			"firewall may drop mirrored packets on a bridge: restart aegislb");
 }
 
 static void report_stalls(const struct mirror_table *t, struct problems *list)
@@ -266,10 +259,6 @@ void mirror_report_problems(const struct mirror *m, struct problems *list)
 		problems_add(list, &problem_mirror_capacity, NULL,
 			"limits.mirrored_connections is still %u: restart aegislb to change it",
 			m->table->capacity);
-	if (m->table->is_legacy)
-		problems_add(list, &problem_mirror_outdated, NULL,
-			"a hot upgrade has kept the previous release's packet path, which ignores "
-			"policy routing and MTUs: restart aegislb");
 	report_links(&m->links, list);
 	report_ports(m, list);
 	report_stalls(m->table, list);

@@ -2,9 +2,11 @@
 
 #include "control/lifecycle/handoff_channel.h"
 
+#include "base/build.h"
 #include "config/restart.h"
 #include "control/lifecycle/handoff_state.h"
 #include "net/fdpass.h"
+#include "wording/replies.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,6 +17,8 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#define OLDEST_PREDECESSOR "0.7.0"
 
 bool handoff_channel_open(struct handoff_channel *t)
 {
@@ -130,6 +134,7 @@ static enum step take(struct handoff_channel *t, const json_t *o, struct fdpass_
 {
 	const char *type = json_string_value(json_object_get(o, "type"));
 	const char *reason = json_string_value(json_object_get(o, "why"));
+	const char *version = json_string_value(json_object_get(o, "version"));
 
 	snprintf(why, why_size, "upgrade: malformed message from the running process");
 	if (!type)
@@ -139,6 +144,8 @@ static enum step take(struct handoff_channel *t, const json_t *o, struct fdpass_
 			reason ? reason : "no reason given");
 		return WRONG;
 	}
+	if (strcmp(type, "hello") == 0 && version)
+		snprintf(t->version, sizeof(t->version), "%s", version);
 	if (strcmp(type, "socket") == 0)
 		return take_sockets(t, o, m) ? MORE : WRONG;
 	if (strcmp(type, "state") == 0 && m->n_fds == 1)
@@ -193,6 +200,20 @@ static bool keeps_alerts(const struct handoff_channel *t, const struct config_al
 	return true;
 }
 
+/* 0.7.0 sends no version, but it is the first release whose state has this counter. */
+static bool is_supported(const struct handoff_channel *t)
+{
+	json_t *state;
+	bool has_counter;
+
+	if (t->version[0])
+		return strverscmp(t->version, OLDEST_PREDECESSOR) >= 0;
+	state = t->state ? json_loads(t->state, 0, NULL) : NULL;
+	has_counter = json_object_get(json_object_get(state, "ended"), "keeper_busy") != NULL;
+	json_decref(state);
+	return has_counter;
+}
+
 bool handoff_channel_receive(
 	struct handoff_channel *t, const struct config *config, char *why, size_t why_size)
 {
@@ -202,7 +223,7 @@ bool handoff_channel_receive(
 	if (!keeps_alerts(t, &config->alerts, why, why_size))
 		return false;
 	hello = json_pack("{s:s,s:i,s:s,s:i}", "type", "hello", "protocol", HANDOFF_PROTOCOL,
-		"version", PACKAGE_VERSION, "cluster_format", HANDOFF_CLUSTER_FORMAT);
+		"version", build_version, "cluster_format", HANDOFF_CLUSTER_FORMAT);
 	if (json_object_update_new(hello, config_restart_settings(config)) < 0) {
 		json_decref(hello);
 		return refuse(why, why_size, "cannot encode the configuration", -ENOMEM);
@@ -210,7 +231,13 @@ bool handoff_channel_receive(
 	err = send_message(t, hello);
 	if (err < 0)
 		return refuse(why, why_size, "the running process has exited", err);
-	return listen_to(t, why, why_size);
+	if (!listen_to(t, why, why_size))
+		return false;
+	if (is_supported(t))
+		return true;
+	snprintf(why, why_size,
+		"The running aegislb is older than " OLDEST_PREDECESSOR " " REPLY_NEEDS_RESTART);
+	return false;
 }
 
 bool handoff_channel_ready(struct handoff_channel *t, char *why, size_t why_size)

@@ -3,6 +3,7 @@
  * be newer.
  *
  *   new: hello    protocol, version, cluster_format; node, workers, cluster (config/restart.h)
+ *   old: hello    version
  *   old: socket   name, with descriptors; once per socket
  *   old: state    with a memfd (handoff_state.h)
  *   old: services1  with a memfd of the announcements (announcements_save()); only in a cluster
@@ -33,6 +34,7 @@ enum { HANDOFF_PROTOCOL = 1, HANDOFF_WAIT_MS = 10000 };
 struct handoff_channel {
 	int fd; /* -1 on a normal start */
 	struct inherit inherited;
+	char version[32];    /* of the old process, or "" */
 	char *state;	     /* JSON, or NULL */
 	char *membership;    /* the cluster state, or NULL */
 	char *announcements; /* or NULL */
@@ -45,7 +47,8 @@ struct handoff_channel {
 bool handoff_channel_open(struct handoff_channel *t);
 void handoff_channel_release(struct handoff_channel *t);
 
-/* Sends "hello", and receives the sockets and the state. Fails if an alert target would stop working. */
+/* Sends "hello", and receives the sockets and the state. Fails if an alert target would stop
+ * working, or if the old process is too old. */
 bool handoff_channel_receive(
 	struct handoff_channel *t, const struct config *config, char *why, size_t why_size);
 

@@ -8,7 +8,6 @@
 #include "control/monitoring/stats/history.h"
 #include "control/monitoring/stats/sampler.h"
 
-#include <errno.h>
 #include <jansson.h>
 #include <sodium.h>
 #include <stddef.h>
@@ -221,18 +220,6 @@ static uint64_t number(const json_t *o, const char *name)
 	return (uint64_t)json_integer_value(json_object_get(o, name));
 }
 
-/* Releases up to 0.6.0 pass on only the text. These are their words, whatever this release writes. */
-static enum check_hint hint_of_old_detail(const char *detail)
-{
-	if (text_eq(detail, "closed without a response"))
-		return CHECK_HINT_NO_RESPONSE;
-	if (strstr(detail, "requires a valid client certificate"))
-		return CHECK_HINT_CLIENT_CERTIFICATE;
-	if (strstr(detail, "internal error") || strstr(detail, "unrecognized name"))
-		return CHECK_HINT_SERVER_NAME;
-	return text_eq(detail, strerror(EACCES)) ? CHECK_HINT_NO_PERMISSION : CHECK_HINT_NONE;
-}
-
 static void load_check(struct server *s, const json_t *o)
 {
 	const char *detail = json_string_value(json_object_get(o, "detail"));
@@ -247,9 +234,7 @@ static void load_check(struct server *s, const json_t *o)
 		.duration_us = number(o, "duration_us")};
 	if (detail)
 		snprintf(s->last_check.detail, sizeof(s->last_check.detail), "%s", detail);
-	if (!json_object_get(o, "hint"))
-		s->last_check.hint = hint_of_old_detail(s->last_check.detail);
-	else if (number(o, "hint") < CHECK_HINTS)
+	if (number(o, "hint") < CHECK_HINTS)
 		s->last_check.hint = (enum check_hint)number(o, "hint");
 	s->last_check_at.us = number(o, "check_at");
 	s->last_check_wall_us = number(o, "check_wall_us");
@@ -257,14 +242,13 @@ static void load_check(struct server *s, const json_t *o)
 		s->checks_by_status[i] = (uint64_t)json_integer_value(json_array_get(by_status, i));
 }
 
-/* As on reload, a state found with other health settings holds until checks change it. Older
- * versions do not send the settings. */
+/* As on reload, a state found with other health settings holds until checks change it. */
 static void load_health(struct health *h, const json_t *o)
 {
 	struct health before = {
 		(int)number(o, "score"), (int)number(o, "rise"), (int)number(o, "fall")};
 
-	if (before.rise == 0 || (before.rise == h->rise && before.fall == h->fall)) {
+	if (before.rise == h->rise && before.fall == h->fall) {
 		if (before.score >= 0 && before.score < h->rise + h->fall)
 			h->score = before.score;
 	} else {
@@ -340,7 +324,7 @@ static void load_restart(struct backend *b, const json_t *o)
 	}
 }
 
-/* Older versions do not send the downtime. */
+/* `o` is NULL for a backend that the old process did not have. */
 static void load_downtime(struct backend *b, const json_t *o)
 {
 	if (!o)

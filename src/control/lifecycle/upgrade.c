@@ -2,6 +2,7 @@
 
 #include "control/lifecycle/upgrade.h"
 
+#include "base/build.h"
 #include "config/restart.h"
 #include "control/cluster/cluster.h"
 #include "control/core/child.h"
@@ -334,7 +335,10 @@ static void send_all(void *arg)
 	if (acme_storage_error(u->deps.acme))
 		return refuse_unsaved(u, ACME_FILE, acme_storage_error(u->deps.acme));
 	store_freeze(u->deps.store);
-	err = u->deps.each_socket(u->deps.arg, give, u);
+	err = send_message(
+		u, json_pack("{s:s,s:s}", "type", "hello", "version", build_version), NULL, 0);
+	if (err == 0)
+		err = u->deps.each_socket(u->deps.arg, give, u);
 	if (err == 0)
 		err = send_state(u);
 	announcements_save(u->deps.announcements, &hosts);

@@ -18,6 +18,7 @@ from harness.processes import is_running
 from harness.wire import client_hello, connect, read_exactly
 
 PIECE = os.urandom(65536)
+NEEDS_RESTART = "and cannot be upgraded in place. Restart it with `systemctl restart aegislb`; its data is kept."
 
 
 class Upgraded:

@@ -170,10 +170,8 @@ Test(handoff, last_session_time_is_not_summed)
 		90);
 }
 
-Test(handoff, state_from_an_older_version_may_lack_fields)
+Test(handoff, new_backend_keeps_the_time_of_its_start)
 {
-	receive("{\"servers\": [{\"backend\": \"aegis\", \"server\": \"a\", \"score\": 1}]}",
-		false);
-	cr_expect_eq(lab_server(&lab, "aegis", "a")->health.score, 1);
+	receive("{\"downtimes\": {}}", false);
 	cr_expect_neq(servers_find_backend(lab.control.servers, "aegis")->last_change.us, 0);
 }

@@ -1,11 +1,13 @@
 """The Debian package's scripts, with stubs for the programs that they call. The deployment test runs the real ones."""
 
 import re
+import shutil
 import subprocess
 
 import pytest
 
 from harness.debian import SOURCE
+from harness.labs.upgrade_lab import NEEDS_RESTART
 
 DEBIAN = SOURCE / "contrib/debian"
 
@@ -31,3 +33,57 @@ def test_only_a_removal_stops_the_service(tmp_path, script, arguments, expected)
     subprocess.run(["/bin/sh", "-c", text, script, *arguments], env={"PATH": str(tmp_path)}, check=True)
     actions = re.findall(r"(?m)^(\S+) .*?\b(start|stop|restart|upgrade)\b", (tmp_path / "calls").read_text())
     assert [" ".join(action) for action in actions] == expected
+
+
+TOO_OLD = f"The running aegislb is older than 0.7.0 {NEEDS_RESTART}"
+OLD_PROGRAMS = f"The running aegislb has the eBPF programs of an old release {NEEDS_RESTART}"
+# The stubs are shell functions, because `kill` is a builtin. The file `pid` has the service's main PID.
+FAILED_UPGRADE = """
+aegisctl() { case $* in *upgrade) echo "aegisctl: $WHY" >&2; return 1 ;; *) [ "$BY" = command ] ;; esac; }
+journalctl() { echo "aegislb: $WHY"; }
+systemctl() { if [ "$1" = show ]; then cat pid; fi; }
+aegislb() { [ "$SETTING" = valid ]; }
+kill() { :; }
+sleep() { :; }
+"""
+
+
+def fail_upgrade(folder, why, by="command", setting="valid", pid="7", restart="echo 8 >pid"):
+    """Returns the output of postinst, and whether it tried a restart."""
+    for name in ("cat", "date", "grep", "seq"):
+        (folder / name).symlink_to(shutil.which(name))
+    (folder / "deb-systemd-invoke").write_text(f'#!/bin/sh\nif [ "$1" = restart ]; then : >tried; {restart}; fi\n')
+    (folder / "deb-systemd-invoke").chmod(0o755)
+    (folder / "pid").write_text(pid + "\n")
+    (folder / "default").write_text(f"SETTING={setting}\n")
+    text = (DEBIAN / "postinst").read_text().replace("/run/systemd/system", str(folder))
+    text = text.replace("/etc/default/aegislb", str(folder / "default"))
+    result = subprocess.run(["/bin/sh", "-c", FAILED_UPGRADE + text, "postinst", "configure", "0.6.0"], cwd=folder,
+                            env={"PATH": str(folder), "WHY": why, "BY": by}, check=True, capture_output=True, text=True)
+    return result.stderr, (folder / "tried").exists()
+
+
+@pytest.mark.parametrize("by", ["command", "signal"])
+@pytest.mark.parametrize("why", [TOO_OLD, OLD_PROGRAMS], ids=["release", "programs"])
+def test_a_daemon_that_is_too_old_is_restarted(tmp_path, why, by):
+    output, tried = fail_upgrade(tmp_path, why, by)
+    assert tried and why in output and "restarted the service" in output
+
+
+@pytest.mark.parametrize("by", ["command", "signal"])
+@pytest.mark.parametrize("why", ["an upgrade cannot change `workers`: restart instead", f'a.conf:1: found "{TOO_OLD}"'],
+                         ids=["workers", "quotation"])
+def test_no_other_failed_upgrade_restarts_the_daemon(tmp_path, why, by):
+    output, tried = fail_upgrade(tmp_path, why, by)
+    assert not tried and "the hot upgrade failed" in output
+
+
+@pytest.mark.parametrize("situation, tries, message", [
+    ({"setting": "invalid"}, False, 'because "aegislb -c" fails'),
+    ({"pid": "0"}, False, "because systemd did not start it"),
+    ({"restart": "exit 0"}, True, "failed or is not allowed"),
+    ({"restart": "exit 1"}, True, "failed or is not allowed"),
+], ids=["check fails", "no service", "policy forbids", "start fails"])
+def test_a_restart_that_does_not_happen_is_explained(tmp_path, situation, tries, message):
+    output, tried = fail_upgrade(tmp_path, TOO_OLD, **situation)
+    assert tried == tries and message in output and "restarted" not in output

@@ -131,7 +131,6 @@ struct snapshot_directory {
 	struct directory *hosts;
 	const struct forwarding *forwarding; /* NULL: this node does not forward requests */
 	const struct claims *claims; /* the hosts that members protect; NULL without discovery */
-	bool has_unmarked_checks;    /* a member runs 0.3.0 or earlier: PROXY_TRUST_CHECK_HEADER */
 	/* A tag numbers one listener of one node. This node's listeners have the lowest tags. */
 	const char *own[DIRECTORY_TAGS];   /* the names of this node's listeners, by tag */
 	const char *nodes[DIRECTORY_TAGS]; /* the member of each tag */

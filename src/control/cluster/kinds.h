@@ -62,7 +62,7 @@ enum cluster_message { CLUSTER_MESSAGES(CLUSTER_ROW_NUMBER) };
 enum cluster_item_kind { CLUSTER_ITEMS(CLUSTER_ROW_NUMBER) };
 enum { CLUSTER_RECORDS(CLUSTER_ROW_KEYS) }; /* such as CLUSTER_RECORD_LIMITS_KEYS */
 
-/* A node reads all HEALTH keys, which early releases use, but writes only this many. */
+/* A node writes only this many HEALTH keys, which leaves room for other records. */
 enum { CLUSTER_HEALTH_KEYS_WRITTEN = 224 };
 
 /* Every release drops the records that a node publishes beyond RECORDS_KEYS_MAX, so that limit
@@ -86,11 +86,11 @@ static inline void cluster_kinds_must_not_overlap(uint16_t key, uint8_t kind)
 	/* clang-format on */
 }
 
-/* Bits (u32) by which a node announces a capability or a state. Releases before 0.3.0 set none. */
+/* Bits (u32) by which a node announces a capability or a state. */
 enum cluster_flag {
 	CLUSTER_FLAG_SIGNS_PROXY = 1,  /* every PROXY header that it sends to a member is signed */
 	CLUSTER_FLAG_REMOVED = 2,      /* the node left by the `leave` command, not by a stop */
-	CLUSTER_FLAG_MAINTENANCE = 64, /* the node applies CLUSTER_ITEM_MAINTENANCE */
+	CLUSTER_FLAG_MAINTENANCE = 64, /* always set, because 0.7.0 warns without it */
 	CLUSTER_FLAG_SHARED_SECTIONS =
 		128, /* the node offers its sections although it has `shared` */
 };

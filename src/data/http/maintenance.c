@@ -32,10 +32,6 @@ bool http_is_member_check(const struct http_exchange *x, struct span bytes)
 	const struct snapshot *v = loop_snapshot(x->conn->loop);
 	const struct proxy_trust_check check = {
 		x->request.method_text, x->request.authority, x->request.path};
-	/* Any visitor can send the User-Agent. It suffices only if the PROXY header rules out a visitor, or
-	 * while a member of an earlier release has no other proof. */
-	bool trusts_agent =
-		x->conn->is_check || (v->directory && v->directory->has_unmarked_checks);
 
 	if (proxy_trust_source(v->proxy_trust, &x->client) == PROXY_SOURCE_CLIENT)
 		return false;
@@ -45,7 +41,8 @@ bool http_is_member_check(const struct http_exchange *x, struct span bytes)
 
 		if (http_same(http_part(bytes, f->name), span_str(PROXY_TRUST_CHECK_HEADER)))
 			return proxy_trust_is_mark(v->proxy_trust, &check, value);
-		if (trusts_agent && f->id == HTTP_USER_AGENT && value.n >= strlen(product) &&
+		/* Any visitor can send the User-Agent, so the PROXY header must rule out a visitor. */
+		if (x->conn->is_check && f->id == HTTP_USER_AGENT && value.n >= strlen(product) &&
 			memcmp(value.p, product, strlen(product)) == 0)
 			return true;
 	}

@@ -114,21 +114,6 @@ static bool find_wildcard(const struct maintenance *m, const char *host, char re
 	return false;
 }
 
-static void write_remarks(struct command *cmd, const struct search *s)
-{
-	unsigned n_old;
-	const char *old = maintenance_ignored_by(cmd->deps->maintenance, &n_old);
-
-	if (old)
-		command_reply(cmd, SEVERITY_WARNING,
-			"An earlier release ignores the maintenance on %s%s: upgrade, or use "
-			"`maint "
-			"BACKEND/SERVER`.",
-			old, n_old > 1 ? " and other nodes" : "");
-	if (s->alias)
-		textbuf_fmt(cmd->out, "%s has the same route and stays in service.\n", s->alias);
-}
-
 static void run_set_host(struct command *cmd)
 {
 	struct maintenance *m = cmd->deps->maintenance;
@@ -155,8 +140,8 @@ static void run_set_host(struct command *cmd)
 	if (wrong)
 		return command_error(cmd, "%s", wrong);
 	state_save(cmd->deps->state);
-	if (on)
-		write_remarks(cmd, &s);
+	if (on && s.alias)
+		textbuf_fmt(cmd->out, "%s has the same route and stays in service.\n", s.alias);
 	else if (is_covered)
 		command_reply(cmd, SEVERITY_WARNING, "%s stays in maintenance as part of %s.", host,
 			wildcard);

@@ -209,7 +209,6 @@ static void add_member(struct build *b, const struct source *from)
 	while (announcement_next_listener(&r, &l)) {
 		unsigned tag = 0;
 
-		b->result->has_unmarked_checks |= !(l.flags & ANNOUNCED_MARKS_CHECKS);
 		if (announcements_terminates(&l)) {
 			l.hosts = protected_filter(
 				b->announcements->protected, b->arena, m ? m->name : "?", &l);

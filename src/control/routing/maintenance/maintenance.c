@@ -108,49 +108,23 @@ const char *maintenance_change(struct maintenance *m, const char *host, bool on)
 	return NULL;
 }
 
-const char *maintenance_ignored_by(const struct maintenance *m, unsigned *ret_count)
-{
-	const char *name = NULL;
-
-	*ret_count = 0;
-	for (size_t i = 0; i < cluster_members(m->deps.cluster); i++) {
-		const struct cluster_member *member = cluster_member_at(m->deps.cluster, i);
-
-		if (!member->self && cluster_is_live(member) && member->has_digest &&
-			!(member->flags & CLUSTER_FLAG_MAINTENANCE) && (*ret_count)++ == 0)
-			name = member->name;
-	}
-	return name;
-}
-
 PROBLEM_KIND(host_maintenance, PROBLEM_NOTICE,
 	"A host is [in maintenance](operation.md#putting-a-site-into-maintenance).",
 	"Run `aegisctl ready HOST`.", .is_cause = true);
-PROBLEM_KIND(maintenance_ignored, PROBLEM_WARNING,
-	"A member with an earlier release still serves a host that is in maintenance.",
-	"Upgrade it.");
 
 void maintenance_report_problems(const struct maintenance *m, struct problems *list)
 {
-	struct problem active = problem_host_maintenance, ignored = problem_maintenance_ignored;
+	struct problem active = problem_host_maintenance;
 	char host[HOSTNAME_SIZE], since[LOG_TIME_MAX];
 	size_t cursor = 0;
 	struct item item;
 
 	while (m->n > 0 && next_host(m, &cursor, &item, host)) {
-		unsigned n_old;
-		const char *old = maintenance_ignored_by(m, &n_old);
-
-		active.affects = ignored.affects = host;
+		active.affects = host;
 		problems_add(list, &active, host,
 			"in maintenance since %s, so clients get 503: end it with `aegisctl ready "
 			"%s`",
 			log_time(item.stamp * 1000, since), host);
-		if (old)
-			problems_add(list, &ignored, host,
-				"an earlier release ignores the maintenance on %s%s: upgrade, or "
-				"use `aegisctl maint BACKEND/SERVER`",
-				old, n_old > 1 ? " and other nodes" : "");
 	}
 }
 

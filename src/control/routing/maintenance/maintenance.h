@@ -28,9 +28,6 @@ const char *maintenance_change(struct maintenance *m, const char *host, bool on)
 /* Tests whether exactly this name or wildcard is listed. */
 bool maintenance_lists(const struct maintenance *m, const char *host);
 
-/* Returns a live member whose release ignores the list, or NULL, and counts such members. */
-const char *maintenance_ignored_by(const struct maintenance *m, unsigned *ret_count);
-
 void maintenance_report_problems(const struct maintenance *m, struct problems *list);
 
 #endif

@@ -15,8 +15,7 @@
 enum {
 	LEASE_MS = 3000,
 	RETIRED_KEY_MS = 5000, /* for headers that were on their way when a key was removed */
-	OLD_PROCESS_MS = 5000, /* an older release still connects to servers while it drains */
-	ALERT_AFTER_S = 3600,  /* longer than a rolling upgrade */
+	ALERT_AFTER_S = 3600,  /* longer than a change on all nodes takes */
 };
 
 static bool is_of(const struct roster_entry *e, enum roster_kind kind, const char *node)
@@ -41,11 +40,8 @@ static bool is_trusted_by_address(const struct roster *r, const char *node)
 void proxies_init(
 	struct proxies *p, const struct member_servers_deps *deps, const struct roster *roster)
 {
-	bool follows_older_release = roster->n > 0 && !has_entry(roster, ROSTER_ADDRESS, NULL);
-
 	p->deps = deps;
 	p->roster = roster;
-	p->signs_from = mono_add_ms(mono_now(), follows_older_release ? OLD_PROCESS_MS : 0);
 	proxies_update_keys(p);
 }
 
@@ -61,7 +57,8 @@ void proxies_note_running(struct proxies *p, uint64_t id)
 	*lease = (struct proxies_lease){id, mono_add_ms(mono_now(), LEASE_MS)};
 }
 
-/* An older release sets no flag when it leaves, but gives up its vote. */
+/* After a restart, this node may know a former member without its record, and so without
+ * CLUSTER_FLAG_REMOVED. The voter item is stored, so it is known at once. */
 static bool has_given_up_vote(const struct cluster *cl, uint64_t id)
 {
 	uint8_t key[8];
@@ -269,7 +266,7 @@ bool proxies_announce(const struct proxies *p)
 {
 	struct cluster *cl = p->deps->cluster;
 	bool signed_before = cluster_member_at(cl, 0)->flags & CLUSTER_FLAG_SIGNS_PROXY;
-	bool signs = mono_reached(mono_now(), p->signs_from);
+	bool signs = true;
 
 	for (size_t i = 0; signs && i < servers_backends(p->deps->servers); i++)
 		signs = !sends_v1_to_member(p, servers_backend(p->deps->servers, i));
@@ -290,7 +287,7 @@ static bool accepts_cluster(const struct config *c)
 PROBLEM_KIND(proxy_unsigned, PROBLEM_WARNING,
 	"A balancer [does not sign PROXY headers](cluster.md#discovering-backend-nodes), "
 	"so this node trusts the listed addresses. It raises an alert after an hour.",
-	"Upgrade the balancer, and use PROXY v2.", .alert_after_s = ALERT_AFTER_S);
+	"Use PROXY v2 on the balancer.", .alert_after_s = ALERT_AFTER_S);
 
 static void report_unsigned(
 	const struct roster *r, const struct roster_entry *balancer, struct problems *list)
@@ -303,7 +300,7 @@ static void report_unsigned(
 			textbuf_fmt(&vips, ", %s", addr_format_ip(&r->all[i].addr, ip));
 	problems_add(list, &problem_proxy_unsigned, balancer->node,
 		"does not sign PROXY headers, so any program at %s%.*s can name a client address: "
-		"upgrade the node, or change its proxy_protocol from \"v1\" to \"v2\"",
+		"change its proxy_protocol from \"v1\" to \"v2\"",
 		addr_format_ip(&balancer->addr, ip), (int)vips.len, vips.len > 0 ? vips.buf : "");
 	textbuf_release(&vips);
 }

@@ -13,7 +13,6 @@ enum { PROXIES_KEYS_MAX = PROXY_TRUST_KEYS_MAX / 2 };
 struct proxies {
 	const struct member_servers_deps *deps;
 	const struct roster *roster;
-	struct mono signs_from; /* when this node may announce that it signs */
 	uint32_t key_ids[PROXIES_KEYS_MAX];
 	size_t n_keys, n_retired;
 	struct proxyproto_key keys[PROXY_TRUST_KEYS_MAX]; /* the current keys, then retired ones */

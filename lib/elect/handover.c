@@ -245,14 +245,14 @@ static bool would_lose_visitors(struct elect *e, const struct node *from)
 	return c.line == ELECT_LINE_OPEN && c.loser != from->id && !from->leaving;
 }
 
-/* Body: VIP key, term, flags, the sender's voter count (optional). */
+/* Body: VIP key, term, flags, the sender's voter count. */
 void elect_on_offer(struct elect *e, struct mono now, struct node *from, struct span value)
 {
 	struct wire_reader r = wire_read(value);
 	struct vip *v = elect_vip_by_key(e, wire_u32(&r));
 	uint64_t term = wire_u48(&r);
 	uint8_t flags = wire_u8(&r);
-	unsigned voters = wire_left(&r) > 0 ? wire_u16(&r) : 0;
+	unsigned voters = wire_u16(&r);
 	struct campaign campaign;
 
 	if (r.failed || !v || term == 0 || term > ELECT_TERM_MAX)

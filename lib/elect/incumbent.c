@@ -1,6 +1,5 @@
 /* Gives a VIP without an owner back to its incumbent, the node that held it last. That node still has
- * the VIP's connections. The rule affects only when nodes campaign, so releases without it agree on
- * every vote. */
+ * the VIP's connections. The rule affects only when nodes campaign, and not how they vote. */
 #include "elect/private.h"
 
 /* After a long gap, a kernel asks for its neighbours only once a second. */

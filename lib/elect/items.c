@@ -98,7 +98,7 @@ bool elect_apply_item(struct elect *e, struct mono now, struct span key, struct 
 	if (key.n == KEY_ADDR) {
 		struct elect_addr addr = get_addr(&k);
 
-		/* Older versions wrote no name and required no admission. */
+		/* Items replicate for good, so one without a name may remain. It requires no admission. */
 		if (voter == ELECT_FORGOTTEN && wire_left(&r) <= KEY_ADDR)
 			voter = ELECT_GONE;
 		elect_apply_peer_item(e, now, &addr, (enum elect_voter)voter);

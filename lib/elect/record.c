@@ -8,7 +8,6 @@ enum {
 	FLAG_READY = 1, /* in sync, quorate, healthy and not stopping */
 	FLAG_LEAVING = 2,
 	FLAG_HEALTHY = 4,
-	FLAG_BEHIND = 8, /* for nodes that do not read the fitness */
 	FITNESS_VERSION = 1,
 	FITNESS_BYTES = 4,
 	CLAIM_HOLD = 1,
@@ -24,11 +23,9 @@ _Static_assert(
 static uint8_t record_flags(const struct elect *e)
 {
 	bool ready = elect_may_hold(e) && !e->stopping;
-	bool is_behind = e->nodes[0].defects &
-			 (ELECT_CHECKS_REACHABLE | ELECT_CHECK_CURRENT | ELECT_CHECK_COMPLETE);
 
 	return (uint8_t)((ready ? FLAG_READY : 0) | (e->stopping ? FLAG_LEAVING : 0) |
-			 (e->healthy ? FLAG_HEALTHY : 0) | (is_behind ? FLAG_BEHIND : 0));
+			 (e->healthy ? FLAG_HEALTHY : 0));
 }
 
 static uint8_t claim_flags(const struct vip *v)
@@ -46,7 +43,7 @@ size_t elect_encode_record(struct elect *e, uint8_t *out)
 
 	wire_put_u8(&w, RECORD_VERSION);
 	wire_put_u8(&w, record_flags(e));
-	wire_put_u16(&w, self->defects != 0 ? 0 : self->priority);
+	wire_put_u16(&w, self->priority);
 	wire_put_u32(&w, e->run);
 	wire_put_u32(&w, e->seq);
 	wire_put_u16(&w, (uint16_t)e->n_vips);
@@ -94,7 +91,7 @@ static void decode_claims(struct elect *e, struct node *n, struct wire_reader *r
 	}
 }
 
-/* Replaces the header's summary. Earlier releases send only that. */
+/* The priority here replaces that of the header, which 0.7.0 sets to 0 if the node has a defect. */
 static void decode_fitness(struct node *n, struct wire_reader *r)
 {
 	if (r->failed || wire_left(r) < FITNESS_BYTES || wire_u8(r) != FITNESS_VERSION)
@@ -123,8 +120,7 @@ bool elect_decode_record(struct elect *e, struct node *n, struct wire_reader *r)
 	n->ready = flags & FLAG_READY;
 	n->leaving = flags & FLAG_LEAVING;
 	n->healthy = flags & FLAG_HEALTHY;
-	n->passed = 0;
-	n->defects = flags & FLAG_BEHIND ? ELECT_CHECK_CURRENT : 0;
+	n->passed = n->defects = 0;
 	decode_claims(e, n, r, count);
 	decode_fitness(n, r);
 	return true;

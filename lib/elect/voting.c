@@ -134,13 +134,13 @@ void elect_consider_claim(struct elect *e, struct mono now, struct vip *v)
 	elect_begin_campaign(e, now, v, &campaign);
 }
 
-/* Body: VIP key, term, the sender's voter count (omitted by older versions). */
+/* Body: VIP key, term, the sender's voter count. */
 void elect_on_grant(struct elect *e, struct node *from, struct span value)
 {
 	struct wire_reader r = wire_read(value);
 	struct vip *v = elect_vip_by_key(e, wire_u32(&r));
 	uint64_t term = wire_u48(&r);
-	unsigned voters = wire_left(&r) > 0 ? wire_u16(&r) : 0;
+	unsigned voters = wire_u16(&r);
 
 	if (r.failed || !v || v->campaign.term == 0 || v->campaign.term != term)
 		return;

@@ -4,9 +4,9 @@
 
 enum { VERSION = 1 };
 enum { WANTS_LEASE = 1, WANTS_TEST = 2, IS_CONFIRMED = 4 };
-enum { GRANTS_LEASE = 1, IS_BROKEN = 2, HAS_TOTALS = 16 };
+enum { GRANTS_LEASE = 1, IS_BROKEN = 2, HAS_TOTALS = 16 /* 0.7.0 requires it */ };
 
-/* Only 0.4.0 uses these bytes of a reply, and the flags 4 and 8. It takes zeros for no statistics. */
+/* These bytes of a reply are reserved, as are the flags 4 and 8. */
 static const uint8_t unused[7];
 
 static void put_name(struct wire_writer *w, const char *name)
@@ -61,8 +61,8 @@ bool outlier_query_read(struct span message, struct outlier_query *ret)
 
 void outlier_reply_write(struct wire_writer *w, const struct outlier_reply *r)
 {
-	unsigned flags = (r->grants_lease ? GRANTS_LEASE : 0) | (r->is_broken ? IS_BROKEN : 0) |
-			 (r->has_totals ? HAS_TOTALS : 0);
+	unsigned flags =
+		(r->grants_lease ? GRANTS_LEASE : 0) | (r->is_broken ? IS_BROKEN : 0) | HAS_TOTALS;
 
 	wire_put_u8(w, VERSION);
 	wire_put_u8(w, (uint8_t)flags);
@@ -73,7 +73,7 @@ void outlier_reply_write(struct wire_writer *w, const struct outlier_reply *r)
 	wire_put_u32(w, r->took_ms);
 	wire_put_u16(w, r->in_service);
 	wire_put_bytes(w, span_of(unused, sizeof(unused)));
-	for (size_t i = 0; r->has_totals && i < OUTLIER_SHARED_COUNTS; i++)
+	for (size_t i = 0; i < OUTLIER_SHARED_COUNTS; i++)
 		wire_put_u32(w, r->totals[i]);
 }
 
@@ -84,7 +84,6 @@ bool outlier_reply_read(struct span message, struct outlier_reply *ret)
 
 	ret->grants_lease = flags & GRANTS_LEASE;
 	ret->is_broken = flags & IS_BROKEN;
-	ret->has_totals = flags & HAS_TOTALS;
 	ret->stamp = wire_u64(&r);
 	ret->backend = wire_u16(&r);
 	ret->result = wire_u8(&r);
@@ -93,6 +92,6 @@ bool outlier_reply_read(struct span message, struct outlier_reply *ret)
 	ret->in_service = wire_u16(&r);
 	wire_bytes(&r, sizeof(unused));
 	for (size_t i = 0; i < OUTLIER_SHARED_COUNTS; i++)
-		ret->totals[i] = ret->has_totals ? wire_u32(&r) : 0;
+		ret->totals[i] = wire_u32(&r);
 	return version == VERSION && !r.failed && ret->result <= OUTLIER_TEST_TIMED_OUT;
 }

@@ -42,7 +42,6 @@ struct outlier_reply {
 	uint32_t age_ms, took_ms;   /* both from the start of that test */
 	uint16_t in_service;
 	bool is_broken;				/* none of those servers works */
-	bool has_totals;			/* 0.4.0 sends none */
 	uint32_t totals[OUTLIER_SHARED_COUNTS]; /* of the servers in service; they wrap around */
 };
 

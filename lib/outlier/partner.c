@@ -77,8 +77,7 @@ struct outlier_reply outlier_respond(
 	struct outlier_reply r = {.stamp = q->stamp,
 		.backend = q->backend,
 		.in_service = (uint16_t)g->in_service,
-		.is_broken = g->working == 0,
-		.has_totals = true};
+		.is_broken = g->working == 0};
 	struct outlier_partner *p = &g->partner;
 
 	memcpy(r.totals, g->totals, sizeof(r.totals));
@@ -107,10 +106,8 @@ void outlier_replied(struct outlier_group *g, const struct outlier_reply *r, str
 	if (asked.us <= p->heard_at.us || asked.us > p->asked_at.us)
 		return;
 	/* Requests from before a gap belong to no run. The totals of a new process start at zero. */
-	for (size_t i = 0; p->reply.has_totals && is_within(g, p->heard_at, LEASE_MS) &&
-			   i < OUTLIER_SHARED_COUNTS;
-		i++)
-		if (r->has_totals && r->totals[i] - p->reply.totals[i] <= INT32_MAX)
+	for (size_t i = 0; is_within(g, p->heard_at, LEASE_MS) && i < OUTLIER_SHARED_COUNTS; i++)
+		if (r->totals[i] - p->reply.totals[i] <= INT32_MAX)
 			p->added[i] += r->totals[i] - p->reply.totals[i];
 	p->heard_at = asked;
 	p->reply = *r;

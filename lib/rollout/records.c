@@ -77,11 +77,8 @@ bool rollout_status_decode(struct span value, struct rollout_status *ret)
 	wire_copy(&r, s.proposal, sizeof(s.proposal));
 	s.ticket = wire_u64(&r);
 	rollout_reason_read(&r, &s.reason);
-	s.omits_gaps = wire_left(&r) < 4;
-	if (!s.omits_gaps) {
-		s.gaps.ports = wire_u16(&r);
-		s.gaps.others = wire_u16(&r);
-	}
+	s.gaps.ports = wire_u16(&r);
+	s.gaps.others = wire_u16(&r);
 	r.failed |= !s.name[0];
 	if (r.failed)
 		memset(&s, 0, sizeof(s));

@@ -97,7 +97,6 @@ struct rollout_status {
 	 * first gap. */
 	struct rollout_reason reason;
 	struct rollout_gaps gaps;
-	bool omits_gaps; /* it comes from an earlier release; only decoded */
 };
 
 /* The apply that runs on a node, or its last one if that failed. */

@@ -99,7 +99,7 @@ struct standing {
 	const char *name;	/* "": it has no `shared` */
 	struct rollout_ref ref; /* the committed revision that it runs */
 	struct rollout_gaps gaps;
-	bool omits_gaps, is_trying, serves_nothing;
+	bool is_trying, serves_nothing;
 };
 
 /* Returns false for a node that is no live balancer, or whose status has not arrived. */
@@ -117,7 +117,6 @@ static bool find_standing(const struct rollout *r, const struct peer *p, struct 
 	ret->name = s->name;
 	ret->ref = *committed_of(s, &newest);
 	ret->gaps = s->gaps;
-	ret->omits_gaps = s->omits_gaps;
 	ret->is_trying = !rollout_ref_eq(&ret->ref, &s->running);
 	ret->serves_nothing = s->flags & ROLLOUT_NO_LISTENER;
 	return true;
@@ -143,9 +142,8 @@ static bool is_more_complete(const struct standing *a, const struct standing *b)
 		return false;
 	if (a->gaps.ports != b->gaps.ports && !a->is_trying)
 		return a->gaps.ports < b->gaps.ports;
-	/* During an apply, the two may count the gaps of different revisions. An earlier release has all its
-	 * ports, but may lack the same certificates without saying so. */
-	return a->is_trying == b->is_trying && !a->omits_gaps && a->gaps.others < b->gaps.others;
+	/* During an apply, the two may count the gaps of different revisions. */
+	return a->is_trying == b->is_trying && a->gaps.others < b->gaps.others;
 }
 
 enum rollout_rank rollout_rank(const struct rollout *r, uint64_t node)

@@ -37,6 +37,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	size_t n = 0;
 	bool ok = health_page_read(span_of(data, size), STATUSES, check_entry, &n);
 
-	BUG_ON(n * 16 > size || (!ok && n > 0));
+	BUG_ON(n * HEALTH_ENTRY_BYTES > size || (!ok && n > 0));
 	return 0;
 }

@@ -4,7 +4,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { UNUSED_AT = 23, UNUSED_BYTES = 7 }; /* in a reply */
+enum { UNUSED_AT = 23, UNUSED_BYTES = 7, CONSTANT_FLAG = 16 }; /* in a reply */
 
 /* The second byte has the flags, of which a reader drops the unknown ones. */
 static void check_equal(
@@ -12,7 +12,7 @@ static void check_equal(
 {
 	size_t n = wire_written(w);
 
-	BUG_ON(w->failed || n > size || w->start[1] & ~data[1]);
+	BUG_ON(w->failed || n > size || w->start[1] & ~(data[1] | (is_reply ? CONSTANT_FLAG : 0)));
 	for (size_t i = 2; i < n; i++)
 		BUG_ON(w->start[i] !=
 			(is_reply && i >= UNUSED_AT && i < UNUSED_AT + UNUSED_BYTES ? 0 : data[i]));

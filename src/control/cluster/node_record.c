@@ -47,7 +47,7 @@ static bool read_field(uint8_t kind, struct span body, struct cluster_node *n)
 	switch (kind) {
 	case FIELD_DIGEST:
 		n->digest = wire_u64(&r);
-		n->common_digest = wire_left(&r) >= 8 ? wire_u64(&r) : 0;
+		n->common_digest = wire_u64(&r);
 		n->has_digest = true;
 		break;
 	case FIELD_SECTIONS:

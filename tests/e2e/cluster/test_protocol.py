@@ -56,7 +56,7 @@ class Balancer(Stranger):
             self.say(m.name, DENY, what + pack("68", self.seen, 0))
         elif kind == CLAIM:
             self.seen, self.voted = term, (term, m.id)
-            self.say(m.name, GRANT, what)
+            self.say(m.name, GRANT, what + pack("2", 2))
         elif is_low:
             self.say(m.name, REFUSE, what + pack("116", 0, 5, self.seen))
         else:

@@ -3,7 +3,7 @@
 #include <sodium.h>
 #include <string.h>
 
-enum { VERSION = 1, AGE_UNIT_MS = 10, ENTRY_BYTES_MIN = 16 /* without an age */ };
+enum { VERSION = 1, AGE_UNIT_MS = 10 };
 
 /* Rounds up, so that a check never appears more recent than it is. */
 static uint16_t age_of(const struct health_entry *e)
@@ -37,7 +37,7 @@ static struct health_entry read_entry(struct span bytes, unsigned statuses)
 	e.status = wire_u8(&r);
 	e.code = wire_u16(&r);
 	e.checked_s = wire_u32(&r);
-	e.age_ms = wire_left(&r) >= 2 ? (uint32_t)wire_u16(&r) * AGE_UNIT_MS : UINT32_MAX;
+	e.age_ms = (uint32_t)wire_u16(&r) * AGE_UNIT_MS;
 	if (e.status >= statuses)
 		e.status = 0;
 	return e;
@@ -48,7 +48,7 @@ bool health_page_read(struct span page, unsigned statuses, health_entry_cb *each
 	struct wire_reader r = wire_read(page);
 	uint8_t version = wire_u8(&r), size = wire_u8(&r);
 
-	if (version != VERSION || size < ENTRY_BYTES_MIN || wire_left(&r) % size != 0)
+	if (version != VERSION || size < HEALTH_ENTRY_BYTES || wire_left(&r) % size != 0)
 		return page.n == 0;
 	while (wire_left(&r) > 0) {
 		struct health_entry e = read_entry(wire_bytes(&r, size), statuses);

@@ -193,7 +193,6 @@ bool manifest_parse(struct span text, struct manifest *ret)
 {
 	json_t *json = text.n > 0 ? json_loadb((const char *)text.p, text.n, 0, NULL) : NULL;
 	const json_t *offers = json_object_get(json, "certificates");
-	const json_t *roots = json_object_get(json, "roots"); /* absent before 0.4.0 */
 	bool ok;
 
 	*ret = (struct manifest){.account_ms = format_number(json, "account_ms")};
@@ -201,7 +200,7 @@ bool manifest_parse(struct span text, struct manifest *ret)
 	ok = ret->offers && acme_hash_read(json_object_get(json, "account"), &ret->account) &&
 	     read_hash_list(json_object_get(json, "challenges"), &ret->challenges) &&
 	     read_hash_list(json_object_get(json, "serving"), &ret->serving) &&
-	     (!roots || read_hash_list(roots, &ret->roots));
+	     read_hash_list(json_object_get(json, "roots"), &ret->roots);
 	for (size_t i = 0; ok && i < ret->n_offers; i++)
 		ok = read_offer(json_array_get(offers, i), &ret->offers[i]);
 	json_decref(json);

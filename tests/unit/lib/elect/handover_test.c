@@ -386,7 +386,7 @@ Test(handover, move_reaches_the_owner_despite_message_loss)
 Test(handover, stale_offer_is_refused)
 {
 	size_t owner = boot(3, NOBODY), to = (owner + 1) % 3;
-	uint8_t offer[11] = {0};
+	uint8_t offer[13] = {0};
 
 	/* Terms 0 and 1 are both below the highest known term. */
 	for (uint8_t term = 0; term < 2; term++) {

@@ -152,34 +152,6 @@ Test(standing, a_revision_that_cannot_be_verified_does_not_change_the_next_numbe
 	sim_free(s);
 }
 
-Test(standing, a_status_of_an_earlier_release_has_no_gaps)
-{
-	struct rollout_status status = {.name = "web", .gaps = {1, 2}}, read;
-	uint8_t buf[ROLLOUT_RECORD_MAX];
-	struct span value = rollout_status_encode(&status, buf);
-
-	cr_assert(rollout_status_decode(value, &read) && read.gaps.others == 2);
-	cr_assert(rollout_status_decode(span_of(value.p, value.n - 4), &read));
-	cr_assert(!rollout_has_gaps(&read.gaps));
-}
-
-Test(standing, an_earlier_release_does_not_outrank_a_node_that_lacks_a_certificate)
-{
-	struct sim *s = sim_new(1, 2);
-	const struct sim_page *page = &s->nodes[1].pages[ROLLOUT_PAGE_STATUS];
-	struct rollout *r = s->nodes[0].rollout;
-
-	commit(s);
-	rollout_on_page(r, sim_id(1), ROLLOUT_PAGE_STATUS, span_of(page->bytes, page->size - 4));
-	rollout_set_gaps(r, (struct rollout_gaps){.others = 1}, "no certificate");
-	rollout_run(r, (struct mono){s->now_ms * 1000});
-	cr_assert(!yields(s, 0));
-	rollout_set_gaps(r, (struct rollout_gaps){.ports = 1}, "no port");
-	rollout_run(r, (struct mono){s->now_ms * 1000});
-	cr_assert(yields(s, 0));
-	sim_free(s);
-}
-
 Test(standing, a_trial_that_an_upgrade_has_interrupted_does_not_make_the_owner_yield)
 {
 	struct sim *s = sim_new(1, 2);

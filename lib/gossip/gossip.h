@@ -29,13 +29,14 @@
 #include "gossip/records.h"
 
 enum {
-	GOSSIP_PAYLOAD_MAX = 1336, /* accepted, because releases before 0.3.0 send that much */
-	GOSSIP_SEND_MAX = 1168,	   /* sent: an IPv6 packet of 1280 bytes minus all headers */
-	GOSSIP_MEMBERS_MAX = 256,  /* includes this node and dead or departed members */
-	GOSSIP_PEERS_MAX = 256,	   /* configured addresses */
-	GOSSIP_NAME_MAX = 63,	   /* bytes of a node's name */
-	GOSSIP_VERSION_MAX = 31,   /* bytes of a program's version */
-	GOSSIP_MESSAGE_MAX = 480,  /* bytes of a message */
+	/* Accepted. A member before 0.3.0 sends that much, and its claims to the VIPs must arrive. */
+	GOSSIP_PAYLOAD_MAX = 1336,
+	GOSSIP_SEND_MAX = 1168,	  /* sent: an IPv6 packet of 1280 bytes minus all headers */
+	GOSSIP_MEMBERS_MAX = 256, /* includes this node and dead or departed members */
+	GOSSIP_PEERS_MAX = 256,	  /* configured addresses */
+	GOSSIP_NAME_MAX = 63,	  /* bytes of a node's name */
+	GOSSIP_VERSION_MAX = 31,  /* bytes of a program's version */
+	GOSSIP_MESSAGE_MAX = 480, /* bytes of a message */
 	GOSSIP_PROTOCOL_MIN = 1,
 	GOSSIP_PROTOCOL_MAX = 1,
 };

@@ -393,7 +393,6 @@ void heartbeat_input(struct gossip *g, struct gossip_time t, struct member *from
 		.state = b.flags & HEARTBEAT_LEFT ? CLAIM_LEFT : CLAIM_ALIVE};
 	update_rtt(from, &b);
 	from->its_members = b.members;
-	from->symptoms.items_difference = items_hash(g->items) - b.items;
 	suspicion_hears_us(g, t.now, from, &b);
 	membership_apply_claim(g, t, &c, NULL, true);
 	if (b.flags & HEARTBEAT_PROBE)

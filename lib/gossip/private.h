@@ -96,7 +96,6 @@ struct symptoms {
 	struct mono source_at, own_source_at;
 	struct records_entry have; /* of the member's records, while a digest showed newer ones */
 	struct mono behind_since, behind_at;
-	uint64_t items_difference;
 };
 
 struct member {

@@ -89,7 +89,6 @@ struct gossip_symptoms gossip_symptoms(const struct gossip *g, struct mono now, 
 		.stalled_ms = is_recent(g, s->behind_at, now)
 				      ? mono_diff_us(s->behind_since, s->behind_at) / 1000
 				      : 0,
-		.items_difference = m->is_neighbour ? s->items_difference : 0,
 	};
 }
 

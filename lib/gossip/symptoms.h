@@ -11,8 +11,7 @@ struct gossip_symptoms {
 	struct gossip_addr source;
 	bool sees_translated; /* the member gets this node's datagrams from `own_source` */
 	struct gossip_addr own_source;
-	uint64_t stalled_ms;	   /* for how long its newer records have failed to arrive */
-	uint64_t items_difference; /* this node's items hash minus that in its last heartbeat */
+	uint64_t stalled_ms; /* for how long its newer records have failed to arrive */
 };
 
 /* Returns all zeros for an unknown member. */

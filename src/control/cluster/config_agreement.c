@@ -13,7 +13,7 @@ enum { GROUPS_MAX = 8, NAMES_MAX = 4, SECTIONS_MAX = 4 };
 
 /* The live members with one configuration. */
 struct group {
-	uint64_t key;	 /* see key_of() */
+	uint64_t key;	 /* the digest that ignores the order of sections */
 	uint64_t digest; /* of the first member */
 	bool has_sections;
 	struct textbuf sections; /* empty until the list arrives */
@@ -59,17 +59,6 @@ static bool is_routed_by_host(struct cluster *cl)
 		has_router |= m->config_digest & CONFIG_DIGEST_PASSES;
 	}
 	return has_router && own != 0;
-}
-
-/* Returns the digest that ignores the order of sections. An earlier release publishes none, so it
- * gets that of a member whose file is the same, or else keeps its ordinary digest. */
-static uint64_t key_of(const struct cluster *cl, const struct cluster_node *node)
-{
-	for (size_t i = 0; node->sections_digest == 0 && i < cl->n_entries; i++)
-		if (cl->entries[i].node.digest == node->digest &&
-			cl->entries[i].node.sections_digest != 0)
-			return cl->entries[i].node.sections_digest;
-	return node->sections_digest ? node->sections_digest : node->digest;
 }
 
 /* Tests whether an earlier member runs another revision of the same shared configuration. Either an
@@ -195,7 +184,7 @@ void cluster_agreement(struct cluster *cl, enum cluster_role role, struct cluste
 	for (size_t i = 0; i < cl->n_entries; i++) {
 		const struct cluster_entry *e = &cl->entries[i];
 		struct group *g = counts(&e->m, role) && !has_other_revision(cl, e)
-					  ? group_of(groups, &n, key_of(cl, &e->node))
+					  ? group_of(groups, &n, e->node.sections_digest)
 					  : NULL;
 
 		if (!g)
@@ -205,8 +194,7 @@ void cluster_agreement(struct cluster *cl, enum cluster_role role, struct cluste
 		if (g->n < NAMES_MAX)
 			g->names[g->n] = e->m.name;
 		g->has_sections |=
-			e->node.sections_digest != 0 &&
-			(e->node.shared == 0 || e->node.flags & CLUSTER_FLAG_SHARED_SECTIONS);
+			e->node.shared == 0 || e->node.flags & CLUSTER_FLAG_SHARED_SECTIONS;
 		g->n++;
 	}
 	ret->may_differ = role == CLUSTER_ROLE_BACKEND && n > 1 && is_routed_by_host(cl);

@@ -90,17 +90,14 @@ static struct cluster_comparison comparison_with(const struct cluster *cl, uint6
 }
 
 /* The member's digests are outdated while its records do not arrive. */
-static void subtract(const struct cluster *cl, uint64_t id, struct mono now, uint64_t ret[COMPARED])
+static void subtract(
+	const struct cluster *cl, uint64_t id, struct mono now, uint64_t ret[CLUSTER_DIGESTS])
 {
 	const struct cluster_digests *own = &cl->faults.own;
 	struct cluster_digests theirs;
 
-	if (lacks_records(cl, id, now))
+	if (lacks_records(cl, id, now) || !digests_of(cl, id, &theirs))
 		return;
-	if (!digests_of(cl, id, &theirs)) {
-		ret[COMPARED_ALL_ITEMS] = gossip_symptoms(cl->gossip, now, id).items_difference;
-		return;
-	}
 	for (size_t i = 0; i < CLUSTER_DIGESTS; i++)
 		ret[i] = own->all[i] - theirs.all[i];
 	if (own->n_voters == 0 || theirs.n_voters == 0)
@@ -110,11 +107,11 @@ static void subtract(const struct cluster *cl, uint64_t id, struct mono now, uin
 /* Returns whether any digest differs. */
 static bool compare(const struct cluster *cl, struct cluster_comparison *c, struct mono now)
 {
-	uint64_t values[COMPARED] = {0};
+	uint64_t values[CLUSTER_DIGESTS] = {0};
 	bool differs = false;
 
 	subtract(cl, c->id, now, values);
-	for (size_t i = 0; i < COMPARED; i++) {
+	for (size_t i = 0; i < CLUSTER_DIGESTS; i++) {
 		struct cluster_difference *d = &c->differences[i];
 
 		d->seconds = values[i] == d->value ? d->seconds + 1 : 0;
@@ -159,7 +156,7 @@ void cluster_compare_digests(struct cluster *cl)
 		next[n] = comparison_with(cl, m->id);
 		if (!is_live_peer(m) || !compare(cl, &next[n], t.now))
 			continue;
-		for (size_t k = 0; k < COMPARED; k++)
+		for (size_t k = 0; k < CLUSTER_DIGESTS; k++)
 			persists |=
 				next[n].differences[k].value && next[n].differences[k].seconds > 1;
 		n++;
@@ -228,8 +225,7 @@ static void report_announcements(struct cluster *cl, struct problems *list)
 				name_of(cl, d.missed));
 	}
 	textbuf_fmt(&names.text,
-		", so clients may go to the wrong node: allow packets of 1280 bytes between them, "
-		"or 1448 while a node runs a release before 0.3.0");
+		", so clients may go to the wrong node: allow packets of 1280 bytes between them");
 	names_report(&names, list, "announcements");
 }
 
@@ -256,9 +252,8 @@ static void add_advice(struct cluster *cl, struct textbuf *text, size_t which, u
 	else if (which == CLUSTER_DIGEST_VOTERS && digests_of(cl, id, &theirs))
 		add_voter_advice(cl, text, id, theirs.n_voters);
 	else
-		textbuf_fmt(text,
-			": check their clocks, and allow packets of 1280 bytes between them%s",
-			which == COMPARED_ALL_ITEMS ? ", or 1448 for a release before 0.3.0" : "");
+		textbuf_str(
+			text, ": check their clocks, and allow packets of 1280 bytes between them");
 }
 
 /* Returns whether there was a disagreement. */
@@ -293,5 +288,4 @@ void cluster_report_disagreements(struct cluster *cl, struct problems *list)
 	report_digest(cl, list, CLUSTER_DIGEST_BANS, "bans");
 	if (!report_digest(cl, list, CLUSTER_DIGEST_VOTERS, "voters"))
 		report_digest(cl, list, CLUSTER_DIGEST_VOTER_ITEMS, "voters");
-	report_digest(cl, list, COMPARED_ALL_ITEMS, "overrides, bans or voters");
 }

@@ -8,9 +8,6 @@
 
 #include <stdbool.h>
 
-/* The digests, and the hash of all items for a release that publishes none. */
-enum { COMPARED_ALL_ITEMS = CLUSTER_DIGESTS, COMPARED };
-
 /* How one digest differs between this node and a member. */
 struct cluster_difference {
 	uint64_t value;	  /* this node's digest minus the member's; 0: equal */
@@ -20,7 +17,7 @@ struct cluster_difference {
 
 struct cluster_comparison {
 	uint64_t id;
-	struct cluster_difference differences[COMPARED];
+	struct cluster_difference differences[CLUSTER_DIGESTS];
 };
 
 struct cluster_faults {

@@ -183,8 +183,6 @@ struct cluster_socket *cluster_socket_new(const int fds[CLUSTER_SOCKET_FDS])
 		s->messages[i].msg_hdr.msg_name = &s->from[i];
 		s->messages[i].msg_hdr.msg_namelen = sizeof(s->from[i]);
 	}
-	/* An earlier release may have opened the socket. */
-	enlarge_send_buffer(s->fds[CLUSTER_SOCKET_PROMPT]);
 	return s;
 }
 

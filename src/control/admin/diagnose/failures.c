@@ -469,8 +469,7 @@ void diagnose_failures(struct command *cmd, struct diagnosis *d)
 	judge_failures(&r, true);
 	judge_hostless(&r, true);
 	for (size_t i = 0; (name = failures_missing(d->failures, i)); i++)
-		textbuf_fmt(remark(d),
-			"the failures of %s are unknown: it is busy, or runs an older release\n",
+		textbuf_fmt(remark(d), "the failures of %s are unknown: it did not reply in time\n",
 			name);
 	free(r.items);
 }

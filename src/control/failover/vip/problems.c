@@ -49,7 +49,7 @@ static void report_mismatch(const struct vip *v, size_t i, struct problems *list
 	else if (other)
 		problems_add(list, &problem_vip_mismatch, v->slots[i].text,
 			"this VIP and %s of group %s are on different nodes; give all balancers "
-			"the same configuration and a version that supports groups",
+			"the same configuration",
 			other, v->slots[i].conf->group);
 }
 

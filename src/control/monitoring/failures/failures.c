@@ -15,7 +15,8 @@ enum {
 	QUERY = 1,
 	REPLY = 2,
 	HEADER_BYTES = 10,
-	KNOWS_PREFLIGHTS = 1, /* a flag in the optional byte after the header of a query */
+	KNOWS_PREFLIGHTS =
+		1, /* follows the header of a query; without it, 0.7.0 omits refused preflights */
 	RESEND_MS = 250,
 	GIVE_UP_MS = 1500, /* without a reply from the member */
 	REFRESH_MS = 2000,
@@ -216,13 +217,7 @@ static void send_to(struct failures *f, uint64_t to, struct header h, struct spa
 		span_of(bytes, wire_written(&w)));
 }
 
-/* A member without the flag would take a refused preflight for a failure of the server. */
-static bool is_understood(const struct failure_row *row, uint8_t flags)
-{
-	return (flags & KNOWS_PREFLIGHTS) || !failure_is_preflight(&row->failure);
-}
-
-static void reply(struct failures *f, uint64_t to, struct header h, uint8_t flags)
+static void reply(struct failures *f, uint64_t to, struct header h)
 {
 	uint8_t bytes[FAILURE_ROW_ROOM];
 	struct wire_writer w = wire_write(bytes, sizeof(bytes));
@@ -232,8 +227,7 @@ static void reply(struct failures *f, uint64_t to, struct header h, uint8_t flag
 	f->table.generation = f->deps.process->generation->number;
 	h.type = REPLY;
 	for (h.next_slot = h.slot; h.next_slot < FAILURE_KINDS_MAX; h.next_slot++)
-		if (read_row(f, h.next_slot, now, &row) && is_understood(&row, flags) &&
-			!failure_row_write(&w, &row))
+		if (read_row(f, h.next_slot, now, &row) && !failure_row_write(&w, &row))
 			break;
 	if (h.next_slot >= FAILURE_KINDS_MAX)
 		h.next_slot = 0;
@@ -313,7 +307,7 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 	h.next_slot = wire_u16(&r);
 	p = find_peer(f, from);
 	if (!r.failed && h.type == QUERY)
-		reply(f, from, h, wire_u8(&r));
+		reply(f, from, h);
 	else if (!r.failed && h.type == REPLY && p && p->is_asked && h.query == f->query &&
 		 h.slot == p->next_slot)
 		take_reply(f, p, h, &r);

@@ -137,6 +137,6 @@ void failures_text(const struct failures *f, const char *host, struct textbuf *o
 	if (n > SHOWN_MAX)
 		textbuf_fmt(out, "and %zu more: name a host to see its failures\n", n - SHOWN_MAX);
 	for (size_t i = 0; (name = failures_missing(f, i)); i++)
-		textbuf_fmt(out, "%s did not reply: it is busy, or runs an older release\n", name);
+		textbuf_fmt(out, "%s did not reply in time, so its failures are missing\n", name);
 	free(items);
 }

@@ -100,8 +100,6 @@ static void on_hold(struct sim *s, struct node *node, uint32_t vip)
 		*taken_at = s->now;
 }
 
-/* Earlier releases move the VIP after a gap and lack the checks of the ranking, so a mixed
- * cluster has only the other tests. */
 static void run(struct sim *s, const struct gap *gap)
 {
 	uint64_t begin = UINT64_C(1000) * s->scenario.faults[1].at_ms, taken_at = 0;
@@ -113,9 +111,9 @@ static void run(struct sim *s, const struct gap *gap)
 	s->arg = &taken_at;
 	sim_run(s, UINT64_MAX);
 	s->arg = NULL;
-	if (gap->failover_ms == 0 && taken_at != 0 && !SIM_MIXED)
+	if (gap->failover_ms == 0 && taken_at != 0)
 		sim_fail(s, NULL, "the VIP moved");
-	if (gap->failover_ms != 0 && !(SIM_MIXED && gap->check != 0) &&
+	if (gap->failover_ms != 0 &&
 		(taken_at == 0 || (taken_at - begin) / 1000 > gap->failover_ms))
 		sim_fail(s, NULL, "no takeover within %u ms", gap->failover_ms);
 }

@@ -64,7 +64,7 @@ static void check_settled(struct sim *s)
 	s->n++;
 	for (uint32_t i = 0; i < s->scenario.balancers; i++) {
 		elect_quorum(s->nodes[i].elect, &q);
-		if (q.voters != s->scenario.balancers && !sim_is_legacy(&s->nodes[i]))
+		if (q.voters != s->scenario.balancers)
 			sim_fail(s, &s->nodes[i], "counts %u voters", q.voters);
 	}
 }
@@ -89,8 +89,7 @@ static void move(struct sim *s, struct node *node)
 	end_somehow(s, node);
 	node->addr.ip[13]++;
 	/* Without its disk, a balancer learns its old address only from another one. */
-	if (sim_below(s, 4) == 0 &&
-		(!node->balancer || s->scenario.balancers > s->scenario.older + 1))
+	if (sim_below(s, 4) == 0 && (!node->balancer || s->scenario.balancers > 1))
 		node_forget_disk(node);
 	node_start(s, node);
 	wait_ms(s, SETTLE_MS);
@@ -116,7 +115,6 @@ static struct node *copy(struct sim *s, struct node *original)
 	return clone;
 }
 
-/* A released node admits the clone until it yields, so only the others must never see it. */
 static void clone_beside(struct sim *s, struct node *original)
 {
 	struct node *clone = copy(s, original);
@@ -124,8 +122,6 @@ static void clone_beside(struct sim *s, struct node *original)
 	node_start(s, clone);
 	for (unsigned ms = 0; ms < SETTLE_MS; ms += 10) {
 		wait_ms(s, 10);
-		if (s->scenario.older > 0)
-			continue;
 		for (const struct node *node = s->nodes; node < clone; node++)
 			if (!sees_at(node, original))
 				sim_fail(s, node, "lets a clone displace %s", original->name);
@@ -177,15 +173,14 @@ static void clone_apart(struct sim *s, struct node *original)
 
 static void step(struct sim *s)
 {
-	uint32_t older = s->scenario.older;
-	struct node *node = &s->nodes[older + sim_below(s, s->n - 1 - older)];
+	struct node *node = &s->nodes[sim_below(s, s->n - 1)];
 
 	switch (sim_below(s, 5)) {
 	case 0:
 		clone_beside(s, node);
 		break;
 	case 1:
-		if (!node->balancer && older == 0)
+		if (!node->balancer)
 			clone_apart(s, node);
 		break;
 	case 2:
@@ -210,7 +205,7 @@ static struct scenario draw(uint64_t seed)
 	c.nodes = n + 1;
 	c.peers = n;
 	c.balancers = 1 + (uint32_t)prng_below(&rng, n < 3 ? n : 3);
-	c.older = n > 2 && prng_below(&rng, 3) == 0 ? 1 + (uint32_t)prng_below(&rng, n - 2) : 0;
+	c.strict = n > 2 && prng_below(&rng, 3) == 0 ? 1 + (uint32_t)prng_below(&rng, n - 2) : 0;
 	c.loss = prng_below(&rng, 4) == 0 ? 50 : 0;
 	c.vips = 1;
 	c.quorum = c.gateway = true;
@@ -231,9 +226,6 @@ bool identities_run(uint64_t first, uint64_t n)
 		sim_init(&s, &c, n == 1);
 		sim_expect_deaths(&s);
 		s.end = UINT64_MAX;
-		s.keeps_versions = SIM_LEGACY_RELEASE;
-		for (uint32_t i = 0; i < c.older; i++)
-			s.nodes[i].is_released = true;
 		spare(&s)->run = 1; /* so that it does not start with the others */
 		wait_ms(&s, SETTLE_MS);
 		for (int i = 0; i < STEPS && !s.failure[0]; i++)

@@ -113,7 +113,7 @@ void network_send(struct sim *s, struct node *from, const struct gossip_packet *
 	s->figures.packets++;
 	if (s->on_send)
 		s->on_send(s, from, packet);
-	if (packet->payload.n > (sim_is_legacy(from) ? GOSSIP_PAYLOAD_MAX : GOSSIP_SEND_MAX)) {
+	if (packet->payload.n > GOSSIP_SEND_MAX) {
 		sim_fail(s, from, "a payload of %zu bytes", packet->payload.n);
 		return;
 	}

@@ -130,8 +130,7 @@ void node_start(struct sim *s, struct node *node)
 	node->run++;
 	node->resumed = resumed;
 	node->has_held = node->has_yielded = false;
-	if (!s->keeps_versions)
-		node->is_released = prng_mix(node->id + node->run) & 1;
+	node->is_released = prng_mix(node->id + node->run) & 1;
 	node->state = NODE_RUNNING;
 	node->stopping = node->leaving = node->again = false;
 	node->armed = UINT64_MAX;

@@ -347,7 +347,7 @@ void scenario_draw(struct scenario *s, uint64_t seed)
 		draw_return(s, &g);
 	s->alone_ms = prng_below(&g, 3) ? ALONE_MS : 0;
 	s->drain_ms = prng_below(&g, 2) ? DRAIN_MS : 0;
-	s->older = prng_below(&g, 4) ? 0 : (uint32_t)prng_below(&g, s->balancers);
+	s->strict = prng_below(&g, 4) ? 0 : (uint32_t)prng_below(&g, s->balancers);
 	if (s->nodes == 2 && s->late == 0 && prng_below(&g, 4) == 0)
 		draw_survivor(s, &g);
 }

@@ -75,7 +75,7 @@ struct scenario {
 	uint32_t tight;	   /* limit on tombstones; 0: the default */
 	uint32_t alone_ms; /* cluster.alone_delay; 0: the strict rule for two voters */
 	uint32_t drain_ms; /* the wait before a planned move */
-	uint32_t older;	   /* this many nodes, the first ones, have neither of these two features */
+	uint32_t strict;   /* this many nodes, the first ones, have both settings turned off */
 	uint32_t quiet_ms; /* time after the last fault by which all nodes must agree */
 	uint32_t n_faults;
 	struct fault faults[SIM_FAULTS_MAX];

@@ -56,7 +56,7 @@ static const struct {
 	{"tight", offsetof(struct scenario, tight), 1000},
 	{"alone-ms", offsetof(struct scenario, alone_ms), 60000},
 	{"drain-ms", offsetof(struct scenario, drain_ms), 60000},
-	{"older", offsetof(struct scenario, older), SIM_NODES_MAX},
+	{"strict", offsetof(struct scenario, strict), SIM_NODES_MAX},
 	{"quiet-ms", offsetof(struct scenario, quiet_ms), 60000},
 };
 

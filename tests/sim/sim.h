@@ -63,7 +63,7 @@ struct node {
 	struct gossip_addr addr;
 	struct gossip_addr first_addr; /* as the configurations list it */
 	bool balancer;
-	bool is_released; /* runs the previous release, if that is linked in: see README */
+	bool is_released; /* runs the latest release, if that is linked in: see README */
 	bool has_yielded; /* as last reported to its election */
 
 	enum run_state state;
@@ -106,21 +106,6 @@ struct node {
 	uint32_t said;	    /* number of records published */
 };
 
-/* 1 if a release is linked in. */
-#ifndef SIM_MIXED
-#define SIM_MIXED 0
-#endif
-
-/* 1 if the linked release is 1dbed60f, which has no node identities and sends larger datagrams. */
-#ifndef SIM_LEGACY_RELEASE
-#define SIM_LEGACY_RELEASE 0
-#endif
-
-static inline bool sim_is_legacy(const struct node *node)
-{
-	return SIM_LEGACY_RELEASE && node->is_released;
-}
-
 struct check; /* check.c */
 
 /* The statistics of a run. */
@@ -144,8 +129,7 @@ struct sim {
 	struct check *check;
 	struct sim_figures figures;
 	bool verbose;
-	bool keeps_versions; /* otherwise each start picks one */
-	char failure[256];   /* empty: none */
+	char failure[256]; /* empty: none */
 
 	/* Optional hooks for measurements. */
 	void (*on_state)(

@@ -76,7 +76,7 @@ void vip_reload(struct sim *s, struct node *node)
 
 bool vip_is_strict(const struct sim *s, const struct node *node)
 {
-	return s->scenario.alone_ms == 0 || node->index < s->scenario.older;
+	return s->scenario.alone_ms == 0 || node->index < s->scenario.strict;
 }
 
 bool vip_reaches_gateway(const struct sim *s, const struct node *node)
@@ -116,13 +116,13 @@ static void broadcast_arp(
 		send_arp(s, from, &s->nodes[i], (uint32_t)vip, kind);
 }
 
-/* The kernel replies to a probe. A node of an earlier release does not publish its MAC address. */
+/* The kernel replies to a probe. */
 void vip_link_packet(struct sim *s, struct node *node, const struct node *from, uint32_t vip,
 	enum elect_packet kind)
 {
 	if (kind == ELECT_PACKET_PROBE && vip_is_on(s, node, vip))
 		send_arp(s, node, from, vip, ELECT_PACKET_REPLY);
-	if (node->state != NODE_RUNNING || !node->elect || (SIM_MIXED && from->is_released))
+	if (node->state != NODE_RUNNING || !node->elect)
 		return;
 	elect_link_packet(node->elect, node_mono(s, node), vip, from->id, kind);
 	node_drain(s, node);
@@ -169,7 +169,7 @@ bool vip_start(struct sim *s, struct node *node, bool resumed)
 	node->elect = elect_new(&config, node_mono(s, node));
 	if (!node->elect)
 		return false;
-	elect_set_drain(node->elect, node->index < c->older ? 0 : c->drain_ms);
+	elect_set_drain(node->elect, node->index < c->strict ? 0 : c->drain_ms);
 	vip_set_failed(s, node, 0);
 	tell_voters(s, node);
 	elect_start(node->elect, node_mono(s, node));

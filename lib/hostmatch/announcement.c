@@ -1,7 +1,7 @@
 #include "hostmatch/announcement.h"
 
 /* The parts of a listener travel as the bind addresses of a following listener that has no name, no
- * hosts and only this flag. Releases that know no parts ignore such a listener. */
+ * hosts and only this flag. */
 enum { CARRIES_PARTS = 128 };
 
 static bool is_printable(uint8_t c)

@@ -53,7 +53,7 @@ struct mirror_details {
 	uint32_t hello_us, connect_us, first_byte_us;
 	uint8_t retries;
 	struct span names[MIRROR_NAMES];
-	uint16_t mss; /* as in the slot; older releases send none, and pass it on unread */
+	uint16_t mss; /* as in the slot; 0 is not sent */
 };
 
 /* Identifies a connection on all nodes, by the constants of its joined slot. */

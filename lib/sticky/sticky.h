@@ -39,7 +39,7 @@ bool sticky_open(
 	const struct sticky *s, struct span backend, struct span text, struct sticky_contents *ret);
 
 /* Tests whether a cookie was made for a server of this node, without decrypting it. The node's mark
- * takes the place of some random bytes, so earlier releases can read the cookie too. */
+ * takes the place of some random bytes. */
 bool sticky_names_node(const struct sticky *s, struct span text, uint64_t node);
 
 #endif

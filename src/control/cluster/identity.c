@@ -100,7 +100,8 @@ static int set_aside(const char *dir, uint64_t id)
 	return 0;
 }
 
-/* A higher stored epoch shows that an earlier release, which ignores the file, has rejoined. */
+/* A higher stored epoch shows that the node has rejoined under a release before 0.3.0, which left
+ * the file unchanged. */
 static bool stays_removed(const struct cluster *cl, const struct identity_file *saved)
 {
 	uint64_t joined = cluster_identity_joined_ns(cl->conf->keys);
@@ -147,7 +148,7 @@ bool cluster_identity_open(struct cluster *cl)
 	snprintf(f->node, sizeof(f->node), "%s", cl->setup.config->node);
 	id->is_in_key_file = f->cluster != 0;
 	if (!load(dir, &saved)) {
-		/* The directory is new, or an earlier release wrote it. */
+		/* The directory is new, or a release before 0.3.0 wrote it. */
 	} else if (identity_file_is_same_cluster(&saved, f)) {
 		resume(cl, &saved);
 	} else if ((error = set_aside(dir, saved.cluster)) != 0) {

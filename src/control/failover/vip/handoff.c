@@ -1,6 +1,6 @@
 /* VIP handoff format: the length-prefixed lib/elect state, then each VIP's ownership time and
  * counters in configuration order. If a `taken` notification has yet to succeed, a u32 follows with
- * one bit per VIP. Older versions reject that longer form and acquire the VIPs again. */
+ * one bit per VIP. */
 #include "base/wire.h"
 #include "control/core/notifier.h"
 #include "control/failover/vip/internal.h"

@@ -373,7 +373,7 @@ static bool is_recent(const struct notice *n)
 }
 
 /* The node that announced an alert repeats it, because nodes with different clocks would take turns without end.
- * Another node steps in if that one is gone, no longer sees the fault, or stays silent like an older release. */
+ * Another node steps in if that one is gone, no longer sees the fault, or is an hour late with its reminder. */
 static bool is_reminder_due(struct alerts *a, const struct watch *w, const struct announced *last)
 {
 	if (!last->firing || !w->finding.is_daily || is_recent(&last->notice) ||

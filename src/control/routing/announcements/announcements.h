@@ -61,8 +61,8 @@ struct announcements_endpoint {
 };
 
 enum announcements_lookup {
-	ANNOUNCEMENTS_UNKNOWN, /* no announcement: the member is starting, or runs an older release */
-	ANNOUNCEMENTS_ABSENT, /* it has no listener of that name that this node can reach */
+	ANNOUNCEMENTS_UNKNOWN, /* no announcement: the member is starting */
+	ANNOUNCEMENTS_ABSENT,  /* it has no listener of that name that this node can reach */
 	ANNOUNCEMENTS_FOUND,
 };
 

@@ -43,7 +43,7 @@ static unsigned first_of(uint64_t tags)
 	return (unsigned)__builtin_ctzll(tags);
 }
 
-/* --- host flags, which older releases announce too --- */
+/* --- host flags, which also cover fixed responses, redirects and nodes that announce no routes --- */
 
 static void compare_flags(struct comparison *c, const struct directory_restricted *r)
 {

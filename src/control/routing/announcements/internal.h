@@ -18,7 +18,7 @@ enum announcements_detail { ANNOUNCEMENTS_LISTENERS, ANNOUNCEMENTS_HOSTS, ANNOUN
 #define ANNOUNCEMENTS_ELSEWHERE "nodes lists other nodes"
 
 /* The reason of a host that has no usable route, but one whose requests wait. It is announced as partly
- * usable, so that balancers of any release choose the node unless another serves the whole host. */
+ * usable, so that balancers choose the node unless another serves the whole host. */
 #define ANNOUNCEMENTS_RESTARTING "requests wait for a restart"
 
 struct announcements {

@@ -37,7 +37,7 @@ const struct claims *protected_claims(const struct protected_hosts *p);
 const struct claims *protected_copy(const struct protected_hosts *p, struct arena *a);
 
 /* Returns a listener's hosts without those that a discovered route has taken from another node. The
- * node drops them itself, unless it is an older release or has not heard of the other node yet. */
+ * node drops them itself, unless it has not heard of the other node yet. */
 struct span protected_filter(const struct protected_hosts *p, struct arena *a, const char *node,
 	const struct announced_listener *l);
 

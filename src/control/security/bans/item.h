@@ -17,7 +17,7 @@ enum { BAN_KEY_MAX = ADDR_TEXT_MAX + 4, BAN_REASON_MAX = 200, BAN_VALUE_MAX = BA
 const char *ban_key_format(const struct addr_prefix *p, char buf[BAN_KEY_MAX]);
 bool ban_key_parse(struct span key, struct addr_prefix *ret);
 
-/* The reason of an automatic ban starts with this. Older nodes treat it as any other ban. */
+/* The reason of an automatic ban starts with this. */
 #define BAN_AUTOMATIC "auto_ban: "
 
 struct ban_value {

@@ -195,7 +195,8 @@ static bool gets_through(const struct pair *p, enum detour detour)
 	if (p->search->visit->sees_containers &&
 		doors_labels_intend(p->search, p->guard, p->open, p->host))
 		return false;
-	if (p->search->is_screening && doors_site_evades_too(p->search, p->guard, p->open))
+	if (p->search->is_screening &&
+		!doors_leaving_out_helps(p->search, p->guard, p->open, evaded))
 		return false;
 	report(p, detour, evaded);
 	return true;
@@ -330,7 +331,8 @@ static bool try_detours(const struct pair *p)
 			try_same_path(p, other, DETOUR_NAME))
 			return true;
 	}
-	return config_route_has_backends(guard) && has_same_servers(p) && try_rewrites(p);
+	return !p->search->skips_rewrites && config_route_has_backends(guard) &&
+	       has_same_servers(p) && try_rewrites(p);
 }
 
 static bool may_meet(const struct pair *p)

@@ -81,8 +81,11 @@ static void try_folder(struct search *s, const struct secret *secret, struct way
 		doors_listener_is_closed(open.listener, s->visit->host) ||
 		!doors_find_evader(secret->guard, open, &s->visit->client))
 		return;
+	if (s->is_screening && doors_inherits_admission(open))
+		return;
 	doors_mark_reported(s, secret->guard, open);
-	doors_add_visit(s, open, is_same_site(secret->guard, open),
+	doors_add_visit(s, open,
+		is_same_site(secret->guard, open) && !doors_depends_on_star(secret->guard),
 		arena_printf(s->scratch,
 			"gets %s past the access rule at %s; move it out of %s, or give %s the "
 			"same rule%s",

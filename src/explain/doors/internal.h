@@ -17,9 +17,9 @@ struct search {
 	const struct open_door **last;
 	size_t n_doors, work;
 	bool may_refuse;
-	bool is_screening; /* it only looks for starred routes to leave out */
-	bool has_left_out;
-	struct visit *visit; /* the request being tried */
+	bool is_screening;		   /* it only looks for starred routes to leave out */
+	bool has_left_out, skips_rewrites; /* while it screens */
+	struct visit *visit;		   /* the request being tried */
 };
 
 /* A route with its listener. */
@@ -159,11 +159,15 @@ void doors_find_ways_around(struct search *s);
 void doors_screen_stars(struct search *s);
 
 /* The screening calls this in place of listing a door, which `text` describes. */
-void doors_leave_out(struct search *s, struct way open, const char *text);
+void doors_leave_out(struct search *s, struct way open, bool is_error, const char *text);
 
-/* Tests whether the site of an entry would bring s->visit past the guard to the same servers without that
- * entry. Leaving the entry out would then protect nothing. */
-bool doors_site_evades_too(const struct search *s, struct way guard, struct way open);
+/* Tests for an entry of `paths` with a login or an allow list. It is left out only if it takes requests away
+ * from the route with the other rule. */
+bool doors_inherits_admission(struct way w);
+
+/* Tests whether leaving out `open` protects anything, now that s->visit gets past the guard through it. */
+bool doors_leaving_out_helps(
+	const struct search *s, struct way guard, struct way open, enum evaded evaded);
 
 /* --- folders.c --- */
 

@@ -58,7 +58,7 @@ void doors_add_visit(struct search *s, struct way open, bool is_error, const cha
 		visit_describe(s->visit, open.listener, s->scratch), predicate);
 
 	if (s->is_screening)
-		return doors_leave_out(s, open, text);
+		return doors_leave_out(s, open, is_error, text);
 	if (!is_error || !s->may_refuse || doors_depends_on_star(open))
 		return doors_add(s, DOOR_OPEN, at, s->visit->host, text);
 	s->n_doors++;

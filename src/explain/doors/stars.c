@@ -5,6 +5,9 @@
 #include "config/protection/prepare.h"
 #include "config/routing/stars.h"
 #include "config/sites/entries.h"
+#include "runtime/guards/stand_in.h"
+
+enum { SKIPPED_MAX = 32 };
 
 /* The search runs before any other thread sees the configuration. */
 static struct config_route *writable(const struct config_route *r)
@@ -12,15 +15,28 @@ static struct config_route *writable(const struct config_route *r)
 	return (struct config_route *)(uintptr_t)r;
 }
 
-/* Returns the route that s->visit takes if `open` is left out, or NULL. */
-static const struct config_route *next_route(const struct search *s, struct way open)
+/* Returns the route that s->visit takes without the starred ones that may be left out, or NULL. */
+static const struct config_route *next_route(
+	const struct search *s, const struct config_listener *l)
 {
-	const struct config_route *next;
+	const struct config_route *skipped[SKIPPED_MAX], *next;
+	size_t n = 0;
 
-	writable(open.route)->star = STAR_LEFT_OUT;
-	next = visit_route(s->visit, open.listener, &(struct visit_plan){0});
-	writable(open.route)->star = STAR_APPLIES_IF_SAFE;
+	while ((next = visit_route(s->visit, l, &(struct visit_plan){0})) != NULL &&
+		next->star == STAR_APPLIES_IF_SAFE && n < SKIPPED_MAX) {
+		writable(next)->star = STAR_LEFT_OUT;
+		skipped[n++] = next;
+	}
+	while (n > 0)
+		writable(skipped[--n])->star = STAR_APPLIES_IF_SAFE;
 	return next;
+}
+
+/* --- whether leaving a route out protects anything --- */
+
+bool doors_inherits_admission(struct way w)
+{
+	return w.route->nesting > 0 && (doors_has_login(w) || doors_has_allow_list(w));
 }
 
 /* Tests whether `next`, which is the site of `entry` or another of its entries, matches all of its requests. */
@@ -32,24 +48,77 @@ static bool encloses(const struct config_route *next, const struct config_route 
 	       site_is_within(entry, next);
 }
 
-bool doors_site_evades_too(const struct search *s, struct way guard, struct way open)
+/* Tests whether the site of an entry gets past the guard anyway, and the entry adds nothing to that. */
+static bool site_evades_too(
+	const struct search *s, struct way guard, struct way open, struct way next)
 {
-	struct way next = {open.listener, next_route(s, open)};
-
-	if (!next.route || next.route->star == STAR_APPLIES_IF_SAFE ||
-		!encloses(next.route, open.route) || doors_reach_of(open) || doors_reach_of(next))
+	if (!next.route || !encloses(next.route, open.route) ||
+		doors_evaded(guard, next, &s->visit->client) == EVADED_NOTHING)
 		return false;
-	return doors_share_servers(s, next.route, open.route) &&
-	       doors_evaded(guard, next, &s->visit->client) != EVADED_NOTHING;
+	return !doors_share_servers(s, guard.route, open.route) ||
+	       (doors_share_servers(s, next.route, open.route) && !doors_reach_of(open) &&
+		       !doors_reach_of(next));
 }
 
-void doors_leave_out(struct search *s, struct way open, const char *text)
+bool doors_leaving_out_helps(
+	const struct search *s, struct way guard, struct way open, enum evaded evaded)
+{
+	struct way next = {open.listener, next_route(s, open.listener)};
+
+	if (evaded == EVADED_BLOCK || doors_inherits_admission(open))
+		return next.route == guard.route;
+	return !site_evades_too(s, guard, open, next);
+}
+
+/* --- whether leaving a route out opens anything --- */
+
+/* Tests whether the entry keeps a request from `other`, on one of the hosts of `named`, which is one of the two. */
+static bool shields(struct search *s, struct way entry, const struct config_route *other,
+	const struct config_route *named)
+{
+	for (size_t i = 0; i == 0 || i < named->n_names; i++) {
+		struct visit_plan plan = {.host = named->n_names > 0 ? named->names[i] : NULL,
+			.client = visit_stranger,
+			.routes = {entry.route, other}};
+
+		if (!doors_has_host(named == other ? entry.route : other, plan.host))
+			continue;
+		for (unsigned n = 0; doors_spend(s, WORK_TRY) && visit_make(s->visit, &plan, n);
+			n++)
+			if (visit_route(s->visit, entry.listener, &plan) == entry.route &&
+				next_route(s, entry.listener) == other)
+				return true;
+	}
+	return false;
+}
+
+/* Tests whether some requests of an entry would fall to a route that lacks a rule which the entry inherits. */
+static bool keeps_up_rule(struct search *s, struct way entry)
+{
+	const struct config_listener *l = entry.listener;
+	const struct config_route *end = l->routes + l->n_routes - l->n_discovered;
+
+	for (const struct config_route *r = l->routes;
+		entry.route->nesting > 0 && r < end && doors_spend(s, WORK_LOOK); r++)
+		if (stand_in_is_barred(l, r, entry.route, NULL) &&
+			(shields(s, entry, r, entry.route) || shields(s, entry, r, r)))
+			return true;
+	return false;
+}
+
+/* --- the screening --- */
+
+void doors_leave_out(struct search *s, struct way open, bool is_error, const char *text)
 {
 	const struct config_route *r = open.route;
 	const char *path = r->private_path ? "..." : r->path[0] ? r->path : "/";
+	const char *host = arena_strdup(s->scratch, s->visit->host);
 
+	/* A door that would be an error without the star must not open with it. */
+	if (!is_error && keeps_up_rule(s, open))
+		return;
 	doors_add(s, DOOR_LEFT_OUT,
-		(struct config_place){.file = r->file, .line = (unsigned)r->line}, s->visit->host,
+		(struct config_place){.file = r->file, .line = (unsigned)r->line}, host,
 		arena_printf(s->scratch,
 			"this route is left out, because it would be unprotected if its /* meant "
 			"path = \"%s\": %s",
@@ -58,20 +127,31 @@ void doors_leave_out(struct search *s, struct way open, const char *text)
 	s->has_left_out = true;
 }
 
-void doors_screen_stars(struct search *s)
+/* Repeats the search, because the requests of a route that is left out can go to another starred one. */
+static void screen(struct search *s)
 {
-	bool has_stars = false;
-
-	for (struct way w = {0}; doors_next(s->config, &w);)
-		has_stars |= w.route->star == STAR_APPLIES_IF_SAFE;
-	/* The requests of a route that is left out can go to another starred one. */
-	for (bool repeats = has_stars; repeats; repeats = s->has_left_out) {
+	do {
 		s->has_left_out = false;
 		doors_find_ways_around(s);
 		if (s->has_left_out)
 			config_refresh_protection(s->config, s->scratch);
 		s->reported = s->routes = (struct config_index){.arena = s->scratch};
 		s->work = 0;
+	} while (s->has_left_out);
+}
+
+void doors_screen_stars(struct search *s)
+{
+	bool has_stars = false;
+
+	for (struct way w = {0}; doors_next(s->config, &w);)
+		has_stars |= w.route->star == STAR_APPLIES_IF_SAFE;
+	/* Many rewrites can use up the limit of the search, so the first screening ignores them. */
+	if (has_stars) {
+		s->skips_rewrites = true;
+		screen(s);
+		s->skips_rewrites = false;
+		screen(s);
 	}
 	s->is_screening = false;
 }

@@ -15,6 +15,7 @@ from harness.peers.docker_mock import Docker
 
 ADMIN, API = 'path = "/admin/*"; ', 'path = "/api/*"; '
 WILDCARD = 'host = "*.example.test"; '
+ENV_BLOCK = 'BLOCK match = { path_regex = "[.]env$"; };'
 INSIDE = 'match = { client = "100.64.0.0/10"; }; '
 
 
@@ -33,6 +34,7 @@ def left_out(lab):
     listed = json.loads(lab.daemon.ask("show problems json"))["problems"]
     problems = [p for p in listed if p["kind"] == "route_left_out"]
     assert all(f"{p['subject']}: {p['text']}" in lab.run("-c").stderr for p in problems)
+    assert bool(problems) == ('"left_out": true' in json.dumps(json.loads(lab.daemon.ask("show routes json"))))
     assert bool(problems) == ("-> left out" in lab.daemon.ask("show routes")) == ("left out" in lab.run("-c").stderr)
     return {int(p["subject"].rpartition(":")[2]): p["text"] for p in problems}
 
@@ -81,7 +83,11 @@ def test_strip_prefix_ignores_a_final_star(lab, prefix, sent):
     (["SITE BLOCK" + paths(API + "API")], {}),
     ([WILDCARD + "APP PASSWORD", "SITE APP PUBLIC", "SITE API " + API], {}),
     ([WILDCARD + "API PASSWORD", "SITE API" + paths(API + 'max_body = "1M";')], {}),
-], ids=["public_entry", "public_site", "password", "allow", "default_response", "wildcard", "like_its_site"])
+    (["SITE APP" + paths(API + "API"), ENV_BLOCK], {}),
+    (["SITE APP" + paths(API + "API"), 'LOGIN PASSWORD path = "/api/admin";'], {}),
+    (["SITE APP PASSWORD" + paths(API + "API"), WILDCARD + "API VPN"], {"headers": BOB}),
+], ids=["public_entry", "public_site", "password", "allow", "default_response", "wildcard", "like_its_site",
+        "block_for_any_host", "login_for_any_host", "inherited_password"])
 def test_a_route_takes_effect_as_written(lab, sites, request_):
     lab.load(*sites)
     assert left_out(lab) == {} and lab.visit("/api/x", **request_).seen["application"] == "API"
@@ -115,11 +121,32 @@ def test_an_entry_that_would_get_past_another_is_left_out(lab):
     assert set(left_out(lab)) == {5} and lab.statuses("/api/x", client=INSIDER, method="POST") == [401]
 
 
-def test_an_entry_that_ends_a_public_one_keeps_its_rule(lab):
-    """Without the entry, a POST would get past the allow list all the same, and past the password too."""
-    lab.load("SITE APP PASSWORD" + paths('match = { method = "POST"; }; VPN', 'path = "/api"; PUBLIC',
-                                         'path = "/api/admin/*";'))
-    assert left_out(lab) == {} and lab.statuses("/api/x /api/admin/x") == [200, 401]
+@pytest.mark.parametrize("sites", [
+    ["SITE APP PASSWORD" + paths('match = { method = "POST"; }; VPN', 'path = "/api"; PUBLIC', 'path = "/api/a/*";')],
+    ["SITE APP PASSWORD" + paths('path = "/api"; PUBLIC', 'path = "/api/a/*"; API'), ENV_BLOCK],
+    ["SITE APP PASSWORD" + paths(API + "API"), 'SITE API PUBLIC match = { method = "GET"; };', WILDCARD + "API VPN"],
+    ["APP PASSWORD" + paths(API + "priority = 1;"), 'SITE APP deny = "192.0.2.1"; ' + API],
+    ['SITE APP PASSWORD VPN match = { method = "POST"; };',
+     "SITE APP PASSWORD" + paths('match = { method = "GET"; }; PUBLIC', API + "API")],
+], ids=["below_public", "block", "other_site", "narrower_host", "beside_public"])
+def test_leaving_out_an_entry_never_drops_the_rule_that_it_inherits(lab, sites):
+    lab.load(*sites)
+    assert left_out(lab) == {} and lab.statuses("/api/a/x") == [401]
+
+
+def test_a_long_search_for_rewrites_does_not_let_a_star_through(lab):
+    site = 'host = "b.example.test"; backend = "app"; '
+    lab.load(*(site + f'VPN path = "/t{i}"; rewrite = {{ strip_prefix = "/t{i}"; }};' for i in range(200)),
+             *(site + f'path = "/o{i}/*"; rewrite = {{ add_prefix = "/a{i}"; }};' for i in range(200)),
+             "SITE APP PASSWORD", "SITE API " + API, top='backends = ({ name = "app"; APP });')
+    assert lab.statuses("/api/x") == [401]
+
+
+def test_a_starred_rule_over_another_folder_is_only_a_warning(lab):
+    (lab.folder / "site/admin/downloads").mkdir(parents=True)
+    door, = lab.load(f'SITE files = "{lab.folder}/site";' + paths(
+        ADMIN + "PASSWORD", f'path = "/downloads"; files = "{lab.folder}/site/admin/downloads";'))
+    assert "past the access rule at line 4" in door.text
 
 
 @pytest.mark.parametrize("guarded, https, route", [

@@ -18,7 +18,10 @@ from harness.labs.discovery_lab import NO_DNS
 from harness.labs.mtls_lab import Daemon
 from harness.peers.docker_mock import Docker
 
-TOP = NO_DNS + 'backends = ({ name = "app"; APP }); middleware = ({ name = "staff"; PASSWORD });'
+TOP = NO_DNS + """backends = ({ name = "app"; APP }, { name = "api"; API });
+                  middleware = ({ name = "staff"; PASSWORD });"""
+ACTIONS = ["", "", "", 'backend = "api";', 'backend = "api";',
+           'backend = "app"; rewrite = { strip_prefix = "/api/*"; };']
 
 
 def without_stars(sites):
@@ -26,11 +29,17 @@ def without_stars(sites):
 
 
 def generate_sites(rng, lab, top):
-    """Returns starred sites that also load without their stars."""
+    """Returns starred sites that also load without their stars, and their routes."""
     while True:
-        sites = [site.removesuffix(paths()) for site in sites_of(generate(rng, stars=True))]
+        routes = generate(rng, stars=True)
+        for route in routes:
+            route.action = rng.choice(ACTIONS)
+            if route.site and route.site.guard:  # entries that inherit a rule, beside those that drop it
+                route.guard = rng.choice([route.guard, ""])
+                route.is_public = not route.guard and rng.random() < 0.4
+        sites = [site.removesuffix(paths()) for site in sites_of(routes)]
         if sites != without_stars(sites) and lab.check(*without_stars(sites), top=top).returncode == 0:
-            return sites
+            return sites, routes
 
 
 def generate_request(rng):
@@ -55,12 +64,15 @@ def observe(lab, sites, top, requests):
 
 
 def compare(rng, lab, top, counts):
-    sites, requests = generate_sites(rng, lab, top), [generate_request(rng) for _ in range(40)]
+    sites, routes = generate_sites(rng, lab, top)
+    requests = [generate_request(rng) for _ in range(40)]
     plain, starred = (observe(lab, version, top, requests) for version in (without_stars(sites), sites))
     leaves_out = "left out" in lab.daemon.ask("show routes")
     counts["left out"] += leaves_out
     for request, without, result in zip(requests, plain, starred):
-        assert result == without or (leaves_out and (without[1] or not result[1])), request
+        # An open route gets 503 where it lacks a container's rule. Left out, it may give way to a route with that rule.
+        has_passed_rule = without[0] == 503 and result[2] and routes[int(result[2]) - 3].guard
+        assert result == without or (leaves_out and (without[1] or not result[1] or has_passed_rule)), request
         counts[result[1]] += 1
 
 

@@ -38,13 +38,14 @@ class Route:
     is_public: bool
     priority: int
     site: "Route" = None
+    action: str = ""  # replaces the default backend
 
     def text(self):
         return " ".join([
             f"host = {self.hosts};".replace("'", '"') * bool(self.hosts and not self.site),
             self.reach.format(self.path) * bool(self.path), f"match = {{ {self.condition} }};" * bool(self.condition),
             self.guard, "PUBLIC" * self.is_public, f"priority = {self.priority};" * bool(self.priority),
-            'backend = "app";' * (self.guard != "BLOCK" and not self.site),
+            (self.action or 'backend = "app";' * (not self.site)) * (self.guard != "BLOCK"),
             f'headers = {{ request_set = {{ name = "X-Line"; value = "{self.line}"; }}; }};'])
 
     def has_host(self, host):

@@ -25,7 +25,7 @@ from nacl.bindings import (crypto_aead_xchacha20poly1305_ietf_decrypt as unseal,
                            crypto_aead_xchacha20poly1305_ietf_encrypt as seal)
 from nacl.exceptions import CryptoError
 
-from harness import metric_names, release
+from harness import metric_names
 from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import SLOW, Process, wait_until
 from harness.labs.acme_cluster import CA_ADDRESS, DEPLOYMENT, REDIRECT, AcmeCluster, has_private_key
@@ -717,17 +717,6 @@ def test_member_with_only_the_cluster_key_gets_no_secret_and_changes_nothing(lab
         assert ticket_key_name(node) in ticket_key_names(tls_key) - ticket_key_names(cluster_key)
     node.reload(more="")
     assert ticket_key_name(node) in ticket_key_names(cluster_key)
-
-
-@pytest.mark.long
-def test_released_balancers_relay_for_new_backend_nodes(labs):
-    lab = labs(balancers=2, port_80=REDIRECT)
-    for balancer in lab.balancers:
-        balancer.program = str(release.built_tree() / "aegislb")
-    lab.start().wait_shared()
-    assert set(lab.curl(VIP, "aegisagent.ai")) <= {"aegis-01", "aegis-02"} and lab.ca.orders() == 1
-    for balancer in lab.balancers:
-        assert set(balancer.states().values()) == {"alive"} and "malformed" not in balancer.log()
 
 
 # --- Traefik ---

@@ -135,11 +135,10 @@ def test_pair_renews_a_wildcard_once_that_only_one_node_imported(labs):
     assert (renewed(first), renewed(second), lab.ca.orders()) == ([[WILDCARD]], [[WILDCARD]], 1)
 
 
-@pytest.mark.parametrize("commit", release.since(release.SIXTH))
-def test_host_below_a_list_of_a_release_causes_no_second_order(labs, commit):
+def test_host_below_a_list_of_the_latest_release_causes_no_second_order(labs):
     lab = labs(hosts=[APP], tls="acme = [];")
     holder, user = lab.nodes
-    holder.program = str(release.built_tree(commit) / "aegislb")
+    holder.program = str(release.built_tree() / "aegislb")
     holder.changes["tls"] = f'acme = ["{HOST}", "{WILDCARD}"];'
     old = Certificate(HOST, WILDCARD, left=10)
     for node in lab.nodes:

@@ -1,4 +1,4 @@
-"""A large acme.jsonl: the bytes that a change writes, and what survives crashes and other releases."""
+"""A large acme.jsonl: the bytes that a change writes, and what survives crashes and a downgrade."""
 
 import json
 import re
@@ -116,14 +116,13 @@ def test_a_downgrade_after_an_interrupted_append_keeps_the_certificates(node):
     before = served(node), node.ask("show ca")
     node.kill()
     node.store.write_text(node.store.read_text() + '{"certificate":"00')
-    node.program = str(release.built_tree(release.LATEST) / "aegislb")
+    node.program = str(release.built_tree() / "aegislb")
     node.start()
     assert (served(node), node.ask("show ca")) == before
 
 
-@pytest.mark.parametrize("commit", release.COMMITS[1:])
-def test_releases_read_the_appended_lines(node, commit):
-    tree = release.built_tree(commit)
+def test_the_latest_release_reads_the_appended_lines(node):
+    tree = release.built_tree()
     node.template = node.public_template
     issue(node)
     renew(node)
@@ -137,7 +136,7 @@ def test_releases_read_the_appended_lines(node, commit):
 
 
 def test_a_hot_upgrade_and_a_downgrade_keep_the_certificates(node):
-    old = release.built_tree(release.LATEST)
+    old = release.built_tree()
     node.program = str(release.install(old, node.folder))
     issue(node)
     processes = Upgraded(Path(node.program), node)

@@ -186,7 +186,7 @@ def test_clients_of_both_roots_go_on_when_two_machines_become_a_cluster(labs):
 
 @pytest.mark.parametrize("is_released_first", [True, False], ids=["upgrade", "rollback"])
 def test_the_root_is_shared_with_the_latest_release_and_read_from_its_file(labs, is_released_first):
-    programs = [str(release.built_tree(release.LATEST) / "aegislb"), AEGISLB][::1 if is_released_first else -1]
+    programs = [str(release.built_tree() / "aegislb"), AEGISLB][::1 if is_released_first else -1]
     first, second = labs().nodes
     first.program, second.program = programs
     first.start().wait_state("valid")
@@ -203,8 +203,7 @@ def test_the_root_is_shared_with_the_latest_release_and_read_from_its_file(labs,
         node.end()
 
 
-@pytest.mark.parametrize("commit", release.since(release.FOURTH))
-def test_root_survives_a_lost_node_a_restore_and_an_older_release(labs, tmp_path, commit):
+def test_root_survives_a_lost_node_a_restore_and_a_downgrade(labs, tmp_path):
     lab = labs().start()
     first, second = lab.nodes
     lab.wait_shared()
@@ -219,9 +218,9 @@ def test_root_survives_a_lost_node_a_restore_and_an_older_release(labs, tmp_path
         node.end()
         node.store.unlink()
     shutil.copy(backup, first.store)
-    first.program = str(release.built_tree(commit) / "aegislb")
+    first.program = str(release.built_tree() / "aegislb")
     first.start(group=lab.public)
-    wait_until(lambda: first.store.read_text() != Path(backup).read_text(), 30, "the older release to save its file")
+    wait_until(lambda: first.store.read_text() != Path(backup).read_text(), 30, "the latest release to save its file")
     first.end()
     first.program = AEGISLB
     first.start(group=INTERNAL)

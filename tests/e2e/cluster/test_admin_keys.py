@@ -5,20 +5,19 @@ import subprocess
 
 import pytest
 
-from harness import release
 from harness.actors import AEGISCTL, AEGISLB
 from harness.labs.installed_lab import join_tokens
 
 
-def cluster(folder, *words, program=AEGISCTL, status=0):
-    result = subprocess.run([program, "-s", "/nonexistent", "cluster", *words, "--dir", folder], capture_output=True,
+def cluster(folder, *words, status=0):
+    result = subprocess.run([AEGISCTL, "-s", "/nonexistent", "cluster", *words, "--dir", folder], capture_output=True,
                             text=True)
     assert result.returncode == status, result.stderr
     return result.stdout + result.stderr
 
 
-def tokens(folder, verb="init", **options):
-    return join_tokens(cluster(folder, verb, "--address", "127.0.0.1", **options))
+def tokens(folder, verb="init"):
+    return join_tokens(cluster(folder, verb, "--address", "127.0.0.1"))
 
 
 def keys_in(text):
@@ -79,17 +78,3 @@ def test_the_daemons_user_cannot_add_a_key_to_tokens_through_its_key_file(tmp_pa
     with open(tmp_path / "a/cluster.key", "a") as file:
         file.write(f"# admin {trusted(tmp_path / 'other')[0]}\n")
     assert tokens(tmp_path / "a", "token") == before
-
-
-def test_tokens_work_with_a_release_without_admin_keys_both_ways(tmp_path):
-    tree = release.built_tree(release.THIRD)
-    cluster(tmp_path / "old", "join", tokens(tmp_path / "new")["backend"], program=tree / "aegisctl")
-    (tmp_path / "old/main.conf").write_text('listeners = (); backends = ();\n@include "cluster.conf"\n')
-    subprocess.run([tree / "aegislb", "-c", "-f", tmp_path / "old/main.conf"], check=True)
-
-    a, b = tmp_path / "a", tmp_path / "b"
-    cluster(b, "join", "--no-check", tokens(a, program=tree / "aegisctl")["backend"])
-    assert (b / "cluster.conf").read_text() == (a / "cluster.conf").read_text()
-    assert keys_in(cluster(a, "admin-key", "new")) == trusted(a) != []
-    (a / "main.conf").write_text('listeners = (); backends = ();\n@include "cluster.conf"\n')
-    subprocess.run([tree / "aegislb", "-c", "-f", a / "main.conf"], check=True)

@@ -75,10 +75,10 @@ def test_included_files_are_part_of_the_revision_and_errors_name_them(operator):
     assert export(operator) == text.replace("info", "notice") and ":83" in export(operator, "--file", "more.conf")
 
 
-def test_a_release_without_includes_loads_a_revision_with_included_files(operator):
-    daemon = release.built_tree(release.FOURTH) / "aegislb"
+def test_the_latest_release_loads_a_revision_with_included_files(operator):
+    daemon = release.built_tree() / "aegislb"
     write(operator, FILES)
-    operator.apply((MAIN % operator.node.etc).replace("workers = 1;", ""))
+    operator.apply(MAIN % operator.node.etc)
     wait_until((operator.node.state / "shared.revision").exists, 60, "the stored revision")
     printed = subprocess.check_output([daemon, "-f", operator.node.conf, "--print-config"], text=True)
     assert all(word in printed for word in ("b.example", "c.example", "127.0.0.1:82", "routes/users"))

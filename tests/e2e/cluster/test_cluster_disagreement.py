@@ -4,7 +4,6 @@ import threading
 
 import pytest
 
-from harness import release
 from harness.clock import DAY, Clock
 from harness.lab import inside, ip, wait_until
 from harness.labs.network_lab import NetworkLab, await_problem, nft, problems
@@ -41,20 +40,6 @@ def test_changes_made_with_a_clock_800_days_ahead(towns):
     await_no_problem(town.running())
     others[0].ask("set server aegis/aegis-01 state ready")
     wait_until(lambda: not any(map(is_drained, town.running())), what="a later change to win")
-
-
-@pytest.mark.long
-def test_a_disagreement_with_an_earlier_release(towns):
-    released = release.built_tree(release.THIRD) / "aegislb"
-    town = towns.make(2, profile="default", vips="")
-    new, old = town.nodes.values()
-    clock = Clock(town.folder)
-    new.start()
-    release.start(old, released, prefix=clock.prefix())
-    town.wait_together()
-    clock.set(800 * DAY)
-    old.ask("set server aegis/aegis-01 state drain")
-    await_problem(new, KIND, "^overrides, bans or voters: lb-01 disagrees with lb-02: check their clocks")
 
 
 @pytest.mark.parametrize("lost", ["records", pytest.param("hosts", marks=pytest.mark.long)])

@@ -2,7 +2,6 @@
 
 import pytest
 
-from harness import release
 from harness.lab import inside, ip, wait_until
 from harness.labs import h3_lab
 from harness.labs.network_lab import NetworkLab
@@ -36,13 +35,6 @@ def test_state_reaches_restarted_nodes_at_mtu_1280(towns, authority, ipv6):
     lab.narrow(1280)
     restart_each_without_state(lab.start())
     assert lab.dropped() == 0
-
-
-def test_the_larger_datagrams_of_an_earlier_release_are_accepted(towns, authority):
-    released = release.built_tree(release.THIRD) / "aegislb"
-    lab = NetworkLab(towns, authority, nodes=1, routes=ROUTES, backends=BACKENDS)
-    lab.nodes[0].program = released
-    restart_each_without_state(lab.start())
 
 
 def test_quic_is_relayed_over_an_interface_with_mtu_1280(towns, authority, tmp_path):

@@ -86,7 +86,7 @@ def test_the_outlier_record_is_exchanged_with_the_latest_release(labs, released)
     """A node steps aside only if its partner has read the suspicion, and has reported a passed test."""
     lab = labs("tiers")
     bad, good = lab.nodes
-    lab.nodes[released].program = str(release.built_tree(release.LATEST) / "aegislb")
+    lab.nodes[released].program = str(release.built_tree() / "aegislb")
     with lab.start().connect_to(bad) as connection:
         bad.mood.fault = "errors"
         assert connection.ask("/page").result == 500
@@ -221,15 +221,11 @@ def test_bound_clients_move_only_to_the_node_that_has_passed_a_test(labs, broken
     assert not nodes[broken].mood.requests
 
 
-@pytest.mark.parametrize("peer", ["released", *(pytest.param(name, marks=pytest.mark.long)
-                                                for name in ("guarded", "not_forwarding"))])
+@pytest.mark.parametrize("peer", ["guarded", pytest.param("not_forwarding", marks=pytest.mark.long)])
 def test_node_without_an_equal_partner_keeps_serving(labs, peer):
     lab = labs("pair", quic="")
     owner, standby = lab.nodes
-    if peer == "released":
-        standby.program = str(release.built_tree(release.FOURTH) / "aegislb")
-    else:
-        owner.changes["routes"] = route(A, 'allow = ["10.0.0.0/8"];' if peer == "guarded" else "forward = false;")
+    owner.changes["routes"] = route(A, 'allow = ["10.0.0.0/8"];' if peer == "guarded" else "forward = false;")
     lab.start()
     owner.mood.fault = "hang"
     with traffic(lambda n: lab.get(timeout=120 * SLOW).result, 1) as results:

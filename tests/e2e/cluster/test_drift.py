@@ -72,39 +72,14 @@ def test_the_warning_names_the_sections_and_ignores_their_order(town):
     wait_until(first.holds, 60, "the preferred node to take the VIP back")
 
 
-@pytest.mark.parametrize("commit", release.since(release.FOURTH))
-def test_new_defaults_do_not_change_the_digest(town, commit):
+def test_new_defaults_do_not_change_the_digest(town):
     new, old, _ = town.nodes.values()
     for node in (new, old):
         write(node, shop=OPEN)
     new.start()
-    release.start(old, release.built_tree(commit) / "aegislb")
+    release.start(old, release.built_tree() / "aegislb")
     town.wait_together(new.name, old.name)
     for node in (new, old):
         await_digests(node)
         assert len({member["config_digest"] for member in node.cluster()["members"]}) == 1
         assert not warning(node)
-
-
-def test_a_released_node_causes_a_warning_only_if_its_file_differs(town):
-    released = release.built_tree(release.THIRD) / "aegislb"
-    first, second, old = town.nodes.values()
-    write(first, shop=OPEN, wiki=OPEN)
-    write(second, wiki=OPEN, shop=OPEN)
-    write(old, wiki=OPEN, shop=OPEN)
-    second.start()
-    release.start(old, released)
-    town.wait_together(second.name, old.name)
-    for node in (second, old):
-        await_digests(node)
-        assert not warning(node) and not node.lines("digest differs")
-    first.start()
-    town.wait_together()
-    for node in (first, second):
-        await_digests(node)
-        assert not warning(node)
-
-    reload(old, wiki=PRIVATE, shop=OPEN)
-    for node in (first, second):
-        node.wait_line("digest differs: .*lb-0[12], lb-0[12] have [0-9a-f]{16}; lb-03 has [0-9a-f]{16}; make",
-                       seconds=30)

@@ -52,15 +52,14 @@ def test_replica_gets_no_requests_until_it_may_take_the_vip(labs, tmp_path, send
     lab = labs(quic="")
     owner, replica = lab.nodes
     if sender == "released":
-        owner.program = str(release.built_tree(release.FOURTH) / "aegislb")
+        owner.program = str(release.built_tree() / "aegislb")
     replica.changes["cluster"] = f"""track = ( {{ name = "optional"; command = "false"; required = false; }},
         {{ name = "primary"; command = "test -e {tmp_path}/primary"; interval = "200ms"; timeout = "20s"; }} );"""
     drain(lab.start(), owner)
     assert [lab.get(body=b"x").status for _ in range(8)] == [503] * 8
     assert not lab.applications[replica.name, A].requests
-    if sender == "current":
-        assert lab.get(address=owner.address).status == 503
-        assert "cluster.track" in owner.ask(f"explain {A}")
+    assert lab.get(address=owner.address).status == 503
+    assert "cluster.track" in owner.ask(f"explain {A}")
     (tmp_path / "primary").touch()
     wait_until(lambda: lab.get(body=b"x").result == replica.name, 30, "the promotion")
     (tmp_path / "primary").unlink()
@@ -189,16 +188,15 @@ def test_forward_false_keeps_a_route_on_its_node(labs, sender):
     owner, standby = lab.nodes
     off = "forward = false;"
     if sender == "released":
-        owner.program = str(release.built_tree(release.FOURTH) / "aegislb")
+        owner.program = str(release.built_tree() / "aegislb")
     start_with(lab, [A], [route(A, off), route(B, off), C])
     drain(lab, owner)
-    assert [lab.get(host).result for host in (A, B, C)] == [503, 404 if sender == "current" else 503, standby.name]
+    assert [lab.get(host).result for host in (A, B, C)] == [503, 404, standby.name]
     assert not lab.applications[standby.name, A].requests + lab.applications[standby.name, B].requests
     assert lab.get(B, address=standby.address).result == standby.name
-    if sender == "current":
-        owner.reload(routes=routes(route(C, off, to=A)))
-        await_explanation(owner, C, "forward = false on this node")
-        assert lab.get(C).status == 503
+    owner.reload(routes=routes(route(C, off, to=A)))
+    await_explanation(owner, C, "forward = false on this node")
+    assert lab.get(C).status == 503
 
 
 def test_forward_false_on_a_part_of_a_host_is_a_problem(labs):
@@ -212,10 +210,9 @@ def test_forward_false_on_a_part_of_a_host_is_a_problem(labs):
 
 
 @pytest.mark.parametrize("old", [0, 1])
-@pytest.mark.parametrize("commit", release.since(release.FOURTH))
-def test_forwarding_works_with_a_released_node(labs, old, commit):
+def test_forwarding_works_with_a_released_node(labs, old):
     lab = labs(quic="", routes=routes(route(A, 'match = { method = "POST"; };')))
-    lab.nodes[old].program = str(release.built_tree(commit) / "aegislb")
+    lab.nodes[old].program = str(release.built_tree() / "aegislb")
     drain(lab.start(), lab.nodes[0])
     assert lab.get(body=b"x").result == "lb-02"
 

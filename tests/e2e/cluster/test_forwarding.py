@@ -14,7 +14,6 @@ from concurrent import futures
 
 import pytest
 
-from harness import release
 from harness.lab import SANITIZED, SLOW, inside, wait_until
 from harness.labs import dashboard_lab, h3_lab
 from harness.labs.forward_lab import A, B, C, CHECKED, CLIENT, Handler, applications, forward_labs, route, routes
@@ -338,18 +337,13 @@ def test_node_that_is_drained_on_the_balancer_keeps_its_sticky_clients(labs, com
     wait_until(lambda: lab.get(headers=cookie).result == other.name, 30, "the move")
 
 
-@pytest.mark.parametrize("cause", ["key", "release"])
-def test_sticky_without_forwarding_is_reported(labs, cause):
-    released = release.built_tree(release.THIRD) / "aegislb" if cause == "release" else None
+def test_sticky_without_forwarding_is_reported(labs):
     lab = labs("tiers", quic="", applications=applications(CHECKED + 'sticky = { cookie = "node"; };'))
     first, second = lab.nodes
-    if cause == "release":
-        second.program = str(released)
     lab.start()
-    if cause == "key":
-        assert "sticky_not_forwarded" not in problems(first) | problems(second)
-        second.reload(cluster="forward = false;")
-        wait_until(lambda: "sticky_not_forwarded" in problems(second), 20, "the node's own problem")
+    assert "sticky_not_forwarded" not in problems(first) | problems(second)
+    second.reload(cluster="forward = false;")
+    wait_until(lambda: "sticky_not_forwarded" in problems(second), 20, "the node's own problem")
     wait_until(lambda: "sticky_not_forwarded" in problems(first), 20, "the problem")
     first.reload(applications=applications())
     wait_until(lambda: "sticky_not_forwarded" not in problems(first), 20, "the problem to end")
@@ -365,17 +359,6 @@ def test_forwarding_can_be_turned_off_on_either_node(labs):
         wait_until(lambda: lab.get().status == 503, 20, "forwarding to end")
         node.reload(cluster="")
         wait_until(lambda: lab.get().status == 200, 20, "forwarding to resume")
-
-
-@pytest.mark.parametrize("old", [0, 1])
-def test_released_member_neither_sends_nor_receives(labs, old):
-    released = release.built_tree(release.THIRD) / "aegislb"
-    lab = labs(quic="")
-    lab.nodes[old].program = str(released)
-    without_first_application(lab)
-    assert [lab.get(A).status, lab.get(B).result] == [503, "lb-01"]
-    assert not lab.applications["lb-02", A].requests
-    assert lab.metric(lab.nodes[1 - old], "aegislb_forward_failures_total") == 0
 
 
 @contextlib.contextmanager

@@ -13,7 +13,6 @@ import time
 
 import pytest
 
-from harness import release
 from harness.lab import SLOW, assert_within, inside, ip, wait_until
 from harness.labs import dashboard_lab, h3_lab
 from harness.labs.hosts_lab import BALANCER, NOTEBOOK, SITE, HostsLab
@@ -304,16 +303,6 @@ def test_backend_nodes_may_differ_only_while_routed_by_host(labs):
     await_digest_warning(lab, True)
 
 
-@pytest.mark.parametrize("old", ["lb-01", "aegis-01"])
-def test_backend_nodes_must_be_equal_beside_a_released_node(labs, old):
-    lab = with_equal_nodes(labs(quic=""))
-    lab.town.nodes[old].program = str(release.built_tree(release.SECOND) / "aegislb")
-    lab.start()
-    await_digest_warning(lab, False)
-    lab.nodes[1].reload(routes=route(ONLY, "here"))
-    await_digest_warning(lab, True)
-
-
 def access_problems(lab):
     return {p["subject"]: p["text"] for p in json.loads(lab.balancer.ask("show problems json"))["problems"]
             if p["kind"] == "host_access_differs"}
@@ -411,25 +400,6 @@ def test_quic_is_routed_and_coalesced_http3_gets_421(labs, tmp_path):
             client.close()
     assert [fetch(NOTEBOOK, NOTEBOOK) for _ in range(4)] == [200] * 4
     assert sorted(fetch(SITE, NOTEBOOK) for _ in range(4)) == [200, 200, 421, 421]
-
-
-# --- earlier releases ---
-
-@pytest.mark.parametrize("old", ["lb-01", "aegis-01"])
-def test_cluster_with_a_released_node_keeps_serving(labs, old):
-    lab = labs(quic="")
-    lab.town.nodes[old].program = str(release.built_tree(release.SECOND) / "aegislb")
-    lab.start()
-    first, second = lab.nodes
-    lab.town.wait_together(*lab.town.nodes)
-    assert lab.count(NOTEBOOK) == {first.name: 6, second.name: 6}
-    assert second.services()["no_announcement"] == [old]
-    if old == first.name:
-        second.stop_application()
-        lab.await_serving(NOTEBOOK)
-        assert set(lab.count(NOTEBOOK)) == {first.name}
-        first.kill()
-        assert set(lab.count("unknown.aegisagent.ai", 2)) == {404}
 
 
 # --- one view ---

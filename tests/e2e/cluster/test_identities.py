@@ -17,11 +17,6 @@ def cluster_id(node):
     return node.cluster()["cluster_id"]
 
 
-def released_aegisctl():
-    """Return an aegisctl whose tokens have no cluster id."""
-    return release.built_tree(release.THIRD) / "aegisctl"
-
-
 def ban_everywhere(*nodes):
     nodes[0].ask(f"ban {BAN}")
     until(lambda: all(node.bans() == {BAN} for node in nodes), "the ban")
@@ -40,16 +35,15 @@ def rotate(*nodes):
 
 # --- the cluster ---
 
-@pytest.mark.parametrize("tokens", ["with an id", "of the release"])
-def test_the_state_of_another_cluster_is_set_aside(towns, tokens):
-    options = {"program": released_aegisctl()} if tokens == "of the release" else {}
+@pytest.mark.parametrize("has_id", [True, False], ids=["keys with an id", "keys without an id"])
+def test_the_state_of_another_cluster_is_set_aside(towns, has_id):
     first, second, other, node = machines(towns, 3, 1)
-    form(first, second, node, **options)
+    form(first, second, node, has_id=has_id)
     ban_everywhere(first, node)
     node.ask("leave")
     node.end()
     shutil.rmtree(node.etc)
-    new_tokens = other.init(OTHER_VIP, **options)
+    new_tokens = other.init(OTHER_VIP, has_id=has_id)
     other.start()
     until(lambda: other.holds(OTHER_VIP), "the other cluster's VIP")
     node.join(new_tokens).start()
@@ -77,9 +71,8 @@ def test_a_new_cluster_on_the_same_machine_starts_without_the_old_state(towns):
 
 
 def test_a_key_rotation_keeps_the_id_and_the_state(towns):
-    aegisctl = released_aegisctl()
     first, absent, late = machines(towns, 1, 2)
-    tokens = form(first, absent, program=aegisctl)
+    tokens = form(first, absent, has_id=False)
     before = cluster_id(first)
     absent.ask(f"ban {BAN}")
     absent.end()
@@ -112,14 +105,13 @@ def test_join_tries_the_token(towns):
     assert "aegisctl cluster token" in result.stderr and list(first.states()) == ["lb-01"]
 
 
-@pytest.mark.parametrize("commit", release.since(release.THIRD))
-def test_tokens_work_between_this_version_and_the_release(towns, commit):
-    tree = release.built_tree(commit)
+def test_tokens_work_between_this_version_and_the_release(towns):
+    tree = release.built_tree()
     first, second = machines(towns, 1, 1)
     tokens = first.init()
     release.start(first, tree / "aegislb")
     assert "accepts the token" in second.ctl("join", tokens["backend"]).stdout
-    shutil.rmtree(second.etc)  # 1dbed60f writes no admin keys to cluster.conf, and overwrites no file
+    shutil.rmtree(second.etc)
     second.join(tokens, program=tree / "aegisctl").start()
     await_responders(second)
 
@@ -225,9 +217,8 @@ def test_a_replaced_machine_that_returns_stays_out(towns):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("commit", release.since(release.THIRD))
-def test_a_clone_of_the_release_is_refused_too(towns, commit):
-    released = release.built_tree(commit) / "aegislb"
+def test_a_clone_of_the_release_is_refused_too(towns):
+    released = release.built_tree() / "aegislb"
     balancer, original, clone = machines(towns, 1, 2)
     form(balancer, original, profile="slow")
     release.start(clone.clone(original), released)

@@ -102,9 +102,8 @@ def test_protection_outlasts_failures_and_ends_with_its_route(lab):
 
 
 @pytest.mark.parametrize("old", ["balancer", "first", "second"])
-@pytest.mark.parametrize("commit", release.since(release.THIRD))
-def test_protection_works_beside_a_released_node(lab, monkeypatch, commit, old):
-    running, released = mtls_lab.Daemon.running, str(release.built_tree(commit) / "aegislb")
+def test_protection_works_beside_a_released_node(lab, monkeypatch, old):
+    running, released = mtls_lab.Daemon.running, str(release.built_tree() / "aegislb")
     programs = {name: released if name == old else mtls_lab.AEGISLB for name in ("balancer", "first", "second")}
 
     def run_version(daemon, text):

@@ -114,7 +114,7 @@ def test_maintenance_survives_reload_upgrade_and_restart(labs):
         subprocess.run(["kill", f"-{signal.SIGKILL}", str(pid)], check=True)
 
 
-@pytest.mark.parametrize("balancer", ["proxy protocol", "plain", *release.since(release.FOURTH)])
+@pytest.mark.parametrize("balancer", ["proxy protocol", "plain", "released"])
 def test_two_tiers_keep_their_other_hosts(labs, balancer):
     """The balancer's health check asks for the host that is in maintenance."""
     lab = labs("tiers", routes=routes(A, B, route("*.rbnk.uk", to=C)))
@@ -124,8 +124,8 @@ def test_two_tiers_keep_their_other_hosts(labs, balancer):
         lab.balancer.template = lab.balancer.template.replace('proxy_protocol = "v2";', "")
         for member in lab.members:
             member.changes.update(proxies="", quic="")
-    if balancer in release.COMMITS:
-        lab.balancer.program = str(release.built_tree(balancer) / "aegislb")
+    if balancer == "released":
+        lab.balancer.program = str(release.built_tree() / "aegislb")
     marks = {"0" * 32}
 
     class Logs(Handler):
@@ -144,7 +144,7 @@ def test_two_tiers_keep_their_other_hosts(labs, balancer):
     assert not problems(lab.balancer, "server_down")
     assert all(shows_page(lab) for _ in range(4)) and lab.get(B).status == 200
     assert all(shows_page(lab, headers=[("Aegislb-Check", mark)]) for mark in marks), "valid for the check alone"
-    assert balancer == release.FOURTH or shows_page(lab, headers=[("User-Agent", "aegislb/1")])
+    assert shows_page(lab, headers=[("User-Agent", "aegislb/1")])
 
     for node in lab.nodes:
         lab.stop_application(node, B)
@@ -186,23 +186,3 @@ def test_routes_and_arguments(labs):
     assert "c/local" in problems(node, "server_disabled")
     change(node, "ready", "c/local")
     assert not problems(node, "server_disabled")
-
-
-def test_released_member_is_reported_and_keeps_the_state(labs):
-    released = release.built_tree(release.THIRD) / "aegislb"
-    lab = labs(quic="")
-    new, old = lab.nodes
-    current, old.program = old.program, str(released)
-    lab.start()
-    assert old.name in change(new, "maint", A)
-    assert old.name in problems(new, "maintenance_ignored")[A]
-    await_page(lab, A, new)
-    wait_until(lambda: A in (old.folder / "state/state.json").read_text(), 30, "the released node to save the item")
-    assert lab.get(A, address=old.address).result == old.name
-    assert "older than aegisctl" in ctl(old, "maint", A).stderr
-
-    for node in lab.nodes:
-        node.end()
-    old.program = current
-    old.start()
-    assert shows_page(lab, address=old.address)

@@ -7,7 +7,6 @@ import subprocess
 
 import pytest
 
-from harness import release
 from harness.actors import AEGISLB
 from harness.lab import SLOW, wait_until
 from harness.labs import dashboard_lab, h3_lab
@@ -148,13 +147,11 @@ def test_paths_on_different_nodes_keep_their_guards(labs):
     assert is_untouched(lab, lab.nodes[0], B) and is_untouched(lab, lab.nodes[1], A)
 
 
-@pytest.mark.parametrize("kind", ["no list", "lists itself", "released"])
+@pytest.mark.parametrize("kind", ["no list", "lists itself"])
 def test_a_member_that_disagrees_gets_no_request(labs, kind):
     lab = labs(routes=routes(route(A, on("lb-01")), B))
     home, other = lab.nodes
     other.changes["routes"] = routes(route(A, on("lb-02") * (kind == "lists itself")), B)
-    if kind == "released":
-        other.program = str(release.built_tree(release.FIFTH) / "aegislb")
     lab.start()
     await_only_problem(home, "nodes_differ", "lb-02")
     if kind == "no list":

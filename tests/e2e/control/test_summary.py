@@ -1,4 +1,4 @@
-"""Plain aegisctl reads the CSV of `show stat`. The latest release read the JSON form."""
+"""Plain aegisctl prints the same summary as that of the latest release, from the daemon of either version."""
 
 import re
 import subprocess
@@ -17,7 +17,7 @@ def test_summary_is_the_same_as_from_the_released_client(site, monkeypatch, daem
         text = subprocess.check_output([program, "-s", node.socket, "status", "all"], text=True)
         return re.sub(r"\d+ % idle|\b(\d+m ?)?\d+s\b", "", text).split()
 
-    tree = release.built_tree(release.LATEST)
+    tree = release.built_tree()
     if daemon == "released":
         monkeypatch.setattr("harness.actors.AEGISLB", str(tree / "aegislb"))
     node = start(site, health='type = "tcp"; interval = "1h";')

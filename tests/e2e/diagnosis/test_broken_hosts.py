@@ -8,7 +8,7 @@ import pytest
 from harness import release
 from harness.cases.faults import AUTH
 from harness.lab import wait_until
-from harness.labs.forward_lab import A, B, Handler, forward_labs, route, routes
+from harness.labs.forward_lab import A, Handler, forward_labs
 from harness.sites_lab import APP, APP_TLS, OK, SECOND, THIRD, VISITOR, sites_lab
 
 WEBSITE = ('if ($host != HOST) { return 400; } location = / { %s } location /api { return 400; }'
@@ -240,7 +240,7 @@ def test_every_node_lists_a_broken_host(towns, authority, layout, released):
     with forward_labs(towns, authority) as make:
         lab = make(layout)
         if released:
-            lab.town.nodes[released].program = str(release.built_tree(release.LATEST) / "aegislb")
+            lab.town.nodes[released].program = str(release.built_tree() / "aegislb")
         for node in lab.nodes:
             lab.start_application(node, A, RejectsHost)
         lab.start()
@@ -252,20 +252,6 @@ def test_every_node_lists_a_broken_host(towns, authority, layout, released):
             lab.stop_application(node, A)
             lab.start_application(node, A)
         wait_until(lambda: not any(map(listed, lab.members)), 60, "the problem to end")
-
-
-def test_a_member_without_the_record_works_beside_a_broken_host(towns, authority):
-    with forward_labs(towns, authority) as make:
-        lab = make("pair", quic="", routes=routes(A, route(B, 'allow = ["10.10.10.99"];')))
-        new, old = lab.nodes
-        old.program = str(release.built_tree(release.FOURTH) / "aegislb")
-        lab.start_application(new, A, RejectsHost)
-        lab.start()
-        assert {lab.get(A).status for _ in range(6)} == {400}
-        wait_until(lambda: "host_broken" in new.ask("show problems json"), 40, "the problem")
-        assert lab.get(B, headers=[("X-Forwarded-For", "192.0.2.1")]).status == 403
-        wait_until(lambda: f"(source_refused) on {new.name}" in old.ask("show failures"), 30, "the longer row")
-        lab.settle()
 
 
 def test_a_redirect_by_regex_is_no_refusal(lab):

@@ -66,32 +66,22 @@ def test_the_balancer_knows_the_failures_of_the_backend_nodes(labs):
     wait_until(lambda: names <= {f["host"] for f in failures()["failures"]}, 30, "all failures")
 
 
-def test_a_member_of_an_older_release_is_named(labs):
-    released = release.built_tree(release.THIRD) / "aegislb"
-    lab = labs("pair", quic="")
-    new, old = lab.nodes
-    old.program = str(released)
-    lab.start()
-    assert json.loads(new.ask("show failures json"))["missing"] == [old.name]
-    assert f"the failures of {old.name} are unknown" in new.ask(f"diagnose {A}")
-
-
-@pytest.mark.parametrize("is_old", [False, True])
-def test_a_refused_preflight_goes_only_to_members_that_understand_it(labs, is_old):
+@pytest.mark.parametrize("released", [None, "lb-01", "lb-02"])
+def test_a_refused_preflight_is_listed_on_every_member(labs, released):
     def keys(node):
         report = json.loads(node.ask("show failures json"))
         return None if report["missing"] else [failure["key"] for failure in report["failures"]]
 
     lab = labs("pair", quic="", routes=routes(route(A, 'cors = { origins = ["https://app.example"]; };'), B))
     first, other = lab.nodes
-    if is_old:
-        other.program = str(release.built_tree(release.SEVENTH) / "aegislb")
+    if released:
+        lab.town.nodes[released].program = str(release.built_tree() / "aegislb")
     lab.start()
     with lab.connect_to(first, A) as connection:
         asked = [("Origin", "https://app.example"), ("Access-Control-Request-Method", "PUT")]
         assert connection.ask_1("OPTIONS", A, "/", None, asked).status == 200
     wait_until(lambda: keys(first) == ["cors.methods"], 30, "the preflight")
-    wait_until(lambda: keys(other) == ([] if is_old else ["cors.methods"]), 30, "the other node's list")
+    wait_until(lambda: keys(other) == ["cors.methods"], 30, "the other node's list")
 
 
 @pytest.mark.parametrize("layout", ["pair", "tiers"])

@@ -202,12 +202,11 @@ def test_path_that_a_stopped_container_closes_on_a_working_host_is_reported(lb, 
     assert "container old" in lb.problems("route_protected")["a.test"]["text"]
 
 
-@pytest.mark.parametrize("commit", release.since(release.SIXTH))
-def test_earlier_release_skips_the_saved_routers(lb, engine, commit):
+def test_latest_release_prefers_the_saved_router_of_the_running_container(lb, engine):
     engine.come("old", 1, **router("old", HOST + " || Host(`b.test`)"))
     engine.crash("old")
     engine.come("web", lb.page("web"), **router("web", HOST))
     lb.begin()
     wait_until((lb.folder / "state/discovered.conf").exists, what="the saved routes")
-    program = release.built_tree(commit) / "aegislb"
+    program = release.built_tree() / "aegislb"
     assert "docker:web" in subprocess.check_output([program, "-f", lb.conf, "--explain", "a.test"], text=True)

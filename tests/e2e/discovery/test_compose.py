@@ -300,9 +300,8 @@ def test_one_off_container_is_no_server(node, engine):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("commit", release.since(release.SEVENTH))
-def test_hot_upgrade_with_containers_in_each_state(node, engine, commit):
-    old = release.built_tree(commit)
+def test_hot_upgrade_with_containers_in_each_state(node, engine):
+    old = release.built_tree()
     names = ("serving", "starting", "stopping", "restarting", "unhealthy", "paused", "stopped", "removed")
     services = {name: service(name, login(name), own={"aegislb.restart_wait": "5m"}) for name in names}
     services["starting"] |= {key: service("starting", delay=3600)[key] for key in ("environment", "healthcheck")}

@@ -44,9 +44,9 @@ def test_only_the_listed_nodes_need_the_folder(pair):
     assert first.helpers() == [] and not [p for p in first.problems().values() if "folder" in p["text"]]
 
 
-def test_a_member_of_the_release_without_files_forwards_to_a_folder(pair):
+def test_a_member_of_the_latest_release_forwards_to_a_folder(pair):
     old, new = pair
-    old.install(release.built_tree(release.SEVENTH))
+    old.install(release.built_tree())
     old.changes["routes"] = ', { host = "old.example"; respond = { body = "old"; }; }'
     old.town.start()
     visitor = Client(VIP)

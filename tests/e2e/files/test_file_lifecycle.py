@@ -54,7 +54,7 @@ def test_a_download_survives_a_hot_upgrade(node):
 
 
 def test_the_latest_release_is_upgraded_and_then_gets_a_folder(node):
-    node.install(release.built_tree(release.SEVENTH))
+    node.install(release.built_tree())
     node.start(routes="").install()
     await_exit(node.upgrade())
     node.reload(routes=route(node.www))

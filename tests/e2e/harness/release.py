@@ -1,7 +1,6 @@
-"""Provides built trees of the releases that this version must stay compatible with.
+"""Provides a built tree of the latest release, for hot upgrades, mixed clusters and downgrades.
 
-Each release is built from git history, once, in ~/.cache/aegislb/release-COMMIT. AEGISLB_RELEASES names another parent
-folder. With AEGISLB_LATEST_RELEASE_ONLY, a test that needs an earlier release is skipped.
+It is built from git history, once, in ~/.cache/aegislb/release-COMMIT. AEGISLB_RELEASES names another parent folder.
 `python3 -m harness.release` fills the cache.
 """
 
@@ -20,24 +19,15 @@ from harness import debian
 
 SOURCE = Path(__file__).resolve().parents[3]
 VERSIONS = dict(re.findall(r"(?m)^(\w+) (\S+)$", (SOURCE / "tests/releases.txt").read_text()))
-COMMITS = list(VERSIONS)
-FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH = COMMITS[:7]
-LATEST = COMMITS[-1]
-HELPERS = ["aegislb-acme", "aegislb-alert"]
-PROGRAMS = {commit: ["aegislb", "aegisctl", *([] if commit == FIRST else HELPERS)] for commit in COMMITS}
+LATEST = list(VERSIONS)[-1]
+HELPERS = ["aegislb-acme", "aegislb-alert", "aegislb-files"]
 GIT = ["git", "--git-dir", str(SOURCE / ".git")]  # a tarball may be unpacked inside some other repository
-SELECTED = [LATEST] if os.environ.get("AEGISLB_LATEST_RELEASE_ONLY") else COMMITS
 CACHE = Path(os.environ.get("AEGISLB_RELEASES") or debian.CACHE).resolve()
-
-
-def since(commit):
-    """Return this release and all later ones."""
-    return COMMITS[COMMITS.index(commit):]
 
 
 def news():
     """Return what NEWS says about the versions after LATEST, as one line."""
-    return " ".join((SOURCE / "NEWS").read_text().partition(f"\n{VERSIONS[LATEST]}\n=")[0].split())
+    return " ".join(re.split(rf"(?m)^{re.escape(VERSIONS[LATEST])}\n=", (SOURCE / "NEWS").read_text())[0].split())
 
 
 @functools.cache
@@ -60,10 +50,8 @@ def require_commit(commit):
         pytest.skip(f"release {commit} is not in the git history (tarball or shallow clone)")
 
 
-def built_tree(commit=FIRST):
+def built_tree(commit=LATEST):
     """Return the directory with the release's sources and programs, or skip the test if there can be none."""
-    if commit not in SELECTED:
-        pytest.skip("needs an earlier release, which --latest-release leaves out")
     cache = CACHE / f"release-{commit}"
     if is_complete(cache):
         return cache / "tree"
@@ -90,7 +78,7 @@ def build(commit, tree):
         ["tar", "--no-same-owner", "-xf", "source.tar"],
         ["autoreconf", "--install"],
         ["./configure", "--disable-dependency-tracking", "CFLAGS=-O0 -pipe -w"],
-        ["make", f"-j{len(os.sched_getaffinity(0))}", *PROGRAMS[commit]],
+        ["make", f"-j{len(os.sched_getaffinity(0))}", "all"],
     ):
         result = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True)
         assert result.returncode == 0, f"{' '.join(command)} failed in {tree}:\n{result.stderr[-4000:]}"
@@ -98,9 +86,8 @@ def build(commit, tree):
 
 def install(tree, folder):
     """Replace the daemon and its helper programs in `folder`, as a package upgrade does. Return the daemon."""
-    for name in (*HELPERS, "aegislb-files", "aegislb"):
-        if (tree / name).exists():
-            os.rename(shutil.copy(tree / name, folder / "new"), folder / name)
+    for name in (*HELPERS, "aegislb"):
+        os.rename(shutil.copy(tree / name, folder / "new"), folder / name)
     return folder / "aegislb"
 
 
@@ -112,6 +99,6 @@ def start(node, program, **changes):
 
 if __name__ == "__main__":
     try:
-        print(*map(built_tree, SELECTED), sep="\n")
+        print(built_tree())
     except pytest.skip.Exception as reason:
         print(reason)

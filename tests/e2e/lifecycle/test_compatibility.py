@@ -1,4 +1,4 @@
-"""Compatibility with each release: configurations, state directory, hot upgrade, cluster protocol and outputs.
+"""Compatibility with the latest release: configurations, state, hot upgrade, cluster protocol and outputs.
 
 The release's own program supplies the expected values. See release.py for how it is built.
 """
@@ -72,25 +72,13 @@ unban 198.51.100.1"""
 # In CONFIG, these outputs are empty or depend on timing. test_compatibility_commands.py compares them.
 UNSTABLE = {"show alerts", "show anycast", "show dns", "show errors", "show failures", "show history", "show services",
             "show sess", "show shared"}
-JSON_ROUTES = [f"/api/v1/{name}" for name in ("info", "stat", "cluster", "health", "events", "bans")]
-# The first release has no automatic certificates, no traffic totals and none of these outputs.
-LATER_OUTPUTS = ("problems", "responses", "traffic")
-LATER_RELEASES = release.COMMITS[1:]
-
-
-@pytest.fixture(scope="session", params=release.COMMITS)
-def commit(request):
-    return request.param
+JSON_ROUTES = [f"/api/v1/{name}" for name in ("info", "stat", "cluster", "health", "events", "bans", "problems",
+                                              "responses", "traffic")]
 
 
 @pytest.fixture(scope="session")
-def released(commit):
-    return release.built_tree(commit)
-
-
-@pytest.fixture(scope="session", params=LATER_RELEASES)
-def later_release(request):
-    return release.built_tree(request.param)
+def released():
+    return release.built_tree()
 
 
 def write_certificate(authority, path):
@@ -275,7 +263,6 @@ def send_hello(node):
 
 
 @pytest.mark.parametrize("how", ["restart", "upgrade"])
-@pytest.mark.parametrize("commit", LATER_RELEASES, indirect=True)
 def test_traffic_totals_continue(node, released, how):
     start(node, install(released, node.folder))
     size = send_hello(node)
@@ -363,7 +350,7 @@ def test_mixed_cluster_enforces_and_lifts_bans_in_both_directions(mixed):
 
 
 @pytest.mark.exclusive  # under TSan on a busy machine, this many servers stall a node beyond its socket timeout
-def test_mixed_cluster_shares_health_results_in_both_directions(towns, commit, released, monkeypatch):
+def test_mixed_cluster_shares_health_results_in_both_directions(towns, released, monkeypatch):
     """The checked servers are in the first two records, in the last record and in the document's body."""
     def backend(name, count, check):
         members = ", ".join(f'{{ name = "{name}-{i}"; address = "10.10.10.50:443"; }}' for i in range(count))
@@ -377,12 +364,11 @@ def test_mixed_cluster_shares_health_results_in_both_directions(towns, commit, r
     server = Recorder(town, "client", serve=echo)
 
     def wait_for(state):
-        read_by_old = 40 if commit in (release.FIRST, release.SECOND) else 60  # those two read only the records
-        for node, peer, count in ((old, new, read_by_old), (new, old, 60), (new, other, 60), (other, new, 60)):
+        for node, peer in ((old, new), (new, old), (new, other), (other, new)):
             def reports():
                 return [view["state"] for entry in json.loads(node.ask("show health json")) for view in entry["views"]
                         if view["node"] == peer.name]
-            wait_until(lambda: reports() == [state] * count, 60, f"{node.name} to show {state} from {peer.name}")
+            wait_until(lambda: reports() == [state] * 60, 60, f"{node.name} to show {state} from {peer.name}")
 
     try:
         programs = released / "aegislb", AEGISLB, AEGISLB
@@ -406,7 +392,7 @@ def test_mixed_cluster_fails_over_in_both_directions(mixed, released):
         start(owner, program)
 
 
-def test_release_without_groups_causes_no_split_brain(towns, released):
+def test_a_vip_group_on_only_one_member_causes_no_split_brain(towns, released):
     addresses = VIP, "10.10.10.101"
     town = towns.make(2, profile="default")
 
@@ -432,11 +418,11 @@ def test_release_without_groups_causes_no_split_brain(towns, released):
     wait_until(lambda: owners() == [new.name] * 2, 20, "the survivor to take the group")
 
 
-def test_mixed_cluster_sums_traffic(towns, later_release):
+def test_mixed_cluster_sums_traffic(towns, released):
     town = towns.make(2, proxy="off", profile="slow", servers='{ name = "echo"; address = "10.10.10.50:443"; }')
     server = Recorder(town, "client", serve=echo)
     try:
-        old, new = start(town.nodes["lb-01"], later_release / "aegislb"), start(town.nodes["lb-02"], AEGISLB)
+        old, new = start(town.nodes["lb-01"], released / "aegislb"), start(town.nodes["lb-02"], AEGISLB)
         size = sum(send_hello(node) for node in (old, new, new))
         for node in (old, new):
             wait_until(lambda: traffic(node, "cluster") == [size] * 4, 40, f"the cluster's totals on {node.name}")
@@ -478,7 +464,7 @@ def access_lines(node):
             for listener in ("passthrough", "https")}
 
 
-def collect_outputs(node, program, later_outputs):
+def collect_outputs(node, program):
     """Return the names in each output: a list where scripts rely on positions, otherwise a set."""
     names = {}
     start(node, program, log_format="json")
@@ -503,17 +489,14 @@ def collect_outputs(node, program, later_outputs):
     names.update({f"{command} json": json_keys(json.loads(node.ask(f"{command} json")))
                   for command in set(json_commands(node)) - UNSTABLE})
     names.update({route: json_keys(json.loads(node.status_page(route))) for route in JSON_ROUTES})
-    for name in later_outputs:
-        names[f"/api/v1/{name}"] = json_keys(json.loads(node.status_page(f"/api/v1/{name}")))
     node.end()
     (node.folder / "access.log").unlink()
     return names
 
 
-def test_outputs_keep_every_metric_column_key_and_field(node, commit, released):
-    later_outputs = LATER_OUTPUTS if commit in LATER_RELEASES else ()
-    old, new = (collect_outputs(node, program, later_outputs) for program in (released / "aegislb", AEGISLB))
-    for output in {"show traffic json", "/api/v1/traffic"} & old.keys():
+def test_outputs_keep_every_metric_column_key_and_field(node, released):
+    old, new = (collect_outputs(node, program) for program in (released / "aegislb", AEGISLB))
+    for output in ("show traffic json", "/api/v1/traffic"):
         old[output].discard(".missing[]")  # only until the peer's totals arrive
     for output, names in old.items():
         assert len(names) > 1, f"{output} is empty in the release"
@@ -550,10 +533,10 @@ def accounts(lab):
 
 
 @pytest.mark.parametrize("how", ["restart", "upgrade"])
-def test_stored_certificates_and_the_acme_account_stay_in_use(acme_labs, later_release, how):
+def test_stored_certificates_and_the_acme_account_stay_in_use(acme_labs, released, how):
     lab = acme_labs(backends=1)
     node, = lab.nodes
-    node.program = str(install(later_release, node.folder))
+    node.program = str(install(released, node.folder))
     lab.start().wait_shared()
     issued = certificates(lab, node)
     assert (lab.ca.orders(), accounts(lab)) == (2, 1)
@@ -568,10 +551,10 @@ def test_stored_certificates_and_the_acme_account_stay_in_use(acme_labs, later_r
 
 
 @pytest.mark.parametrize("first", ["release", "this_version"])
-def test_mixed_cluster_shares_certificates_and_the_acme_account(acme_labs, later_release, first):
+def test_mixed_cluster_shares_certificates_and_the_acme_account(acme_labs, released, first):
     lab = acme_labs(backends=2)
     issuer, joiner = lab.nodes
-    (issuer if first == "release" else joiner).program = str(later_release / "aegislb")
+    (issuer if first == "release" else joiner).program = str(released / "aegislb")
     lab.start(issuer).wait_shared()
     issued = certificates(lab, issuer)
     joiner.start()

@@ -114,7 +114,7 @@ def newly_admitted(folder, seed, old, new, stars=False):
 @pytest.mark.parametrize("stars", [False, True], ids=["plain", "starred"])
 @pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 2))))
 def test_an_upgrade_admits_no_further_request(network, tmp_path, seed, stars):
-    found = newly_admitted(tmp_path, seed, release.built_tree(release.LATEST) / "aegislb", AEGISLB, stars)
+    found = newly_admitted(tmp_path, seed, release.built_tree() / "aegislb", AEGISLB, stars)
     assert not found, "\n\n".join(found)
 
 
@@ -123,11 +123,6 @@ def test_a_file_with_starred_paths_still_loads(tmp_path, seed):
     rng = random.Random(seed)
     with DoorsLab(tmp_path, start=False) as lab:
         for _ in range(20):
-            text, _ = generate_file(rng, lab, None, release.built_tree(release.LATEST) / "aegislb", stars=True)
+            text, _ = generate_file(rng, lab, None, release.built_tree() / "aegislb", stars=True)
             checked = lab.run("-c")
             assert checked.returncode == 0, checked.stderr + text
-
-
-def test_the_comparison_finds_the_labels_that_0_5_0_published(network, tmp_path):
-    found = newly_admitted(tmp_path, 0, *(release.built_tree(c) / "aegislb" for c in (release.FIFTH, release.SIXTH)))
-    assert any("then API" in case and "websecure" in case for case in found)

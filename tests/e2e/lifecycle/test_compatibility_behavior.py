@@ -32,7 +32,7 @@ def unintended(differences):
 
 def compare(folder, texts):
     """Yields each configuration, the release's results, and the differences."""
-    tree = release.built_tree(release.LATEST)
+    tree = release.built_tree()
     with BehaviorLab(folder) as lab:
         for text, conf in lab.prepare(tree / "aegislb", texts):
             old = lab.observe(tree / "aegislb", tree / "aegisctl", text, conf)
@@ -43,7 +43,7 @@ def compare(folder, texts):
 
 def manual():
     """Divides the examples into a main set, which together uses every key, and the rest."""
-    tree, seen, found = release.built_tree(release.LATEST), set(), {"main": [], "rest": []}
+    tree, seen, found = release.built_tree(), set(), {"main": [], "rest": []}
     blocks = filter(None, examples.code_blocks(tree, examples.reference_of(tree)))
     for texts in sorted(blocks, key=lambda texts: -len(texts[0])):
         keys = set(re.findall(r"(\w+) *=", texts[0]))

@@ -1,4 +1,4 @@
-"""Every command of each release since 1dbed60f keeps its output, as text and as JSON.
+"""Every command of the latest release keeps its output, as text and as JSON.
 
 The same script runs on the release and on this version. The release's `help` supplies the list of commands.
 This version may add lines and JSON members, and may append to a line. CORRECTED lists the other differences.
@@ -43,7 +43,22 @@ cluster = { name = "aegis"; bind = "10.10.10.10:7946"; keys = "$dir/cluster.key"
 """)
 
 # Lines for the socket. They run before READS, which therefore also show their effects.
-CHANGES = """\
+CHANGES = f"""\
+set host aegisagent.ai state maint
+set host aegisagent.ai state ready
+set host aegisagent.io state maint
+set host other.test state maint
+set host aegisagent.ai
+purge certs
+rejoin
+shared head
+shared get web
+shared put xyz 0 anVuaw==
+shared put {"0" * 32} 0 anVuaw==
+shared start {"0" * 32}
+shared wait {"0" * 32}
+shared changed
+shared changed none
 set server web/a state drain
 set server web/b addr 10.10.10.1 port 83
 set server web/b health down
@@ -94,6 +109,8 @@ show health json a""".splitlines()
 # Lines for aegisctl, besides each `show` command without arguments. They run with and without --json.
 # `diagnose` is last, because its test requests change the counters.
 READS = """\
+show failures aegisagent.ai
+show shared web
 get weight web/a
 show servers state web
 show servers state none
@@ -108,27 +125,7 @@ explain json
 diagnose aegisagent.ai
 diagnose --check
 diagnose --check aegisagent.ai""".splitlines()
-LAST_CHANGES = ["reload", "upgrade", "leave"]
-# The same three lists for the commands that f4ba2497 introduced.
-LATER_CHANGES = f"""\
-set host aegisagent.ai state maint
-set host aegisagent.ai state ready
-set host aegisagent.io state maint
-set host other.test state maint
-set host aegisagent.ai
-purge certs
-rejoin
-shared head
-shared get web
-shared put xyz 0 anVuaw==
-shared put {"0" * 32} 0 anVuaw==
-shared start {"0" * 32}
-shared wait {"0" * 32}""".splitlines()
-LATER_READS = ["show failures aegisagent.ai", "show shared web"]
-LATER_LAST_CHANGES = ["rejoin"]
-# The changes that 00a9fc0b introduced.
-FIFTH_CHANGES = ["shared changed", "shared changed none"]
-OLD_DAEMON = "aegisctl: the running daemon is older than aegisctl and has no JSON form of this command; upgrade it"
+LAST_CHANGES = ["reload", "upgrade", "leave", "rejoin"]
 # These outputs are updated on a timer. The patterns show that this has happened.
 SETTLED = {"show traffic": "echo", "show responses": "first byte", "show services": "not serving",
            "show history": r"\[\d"}
@@ -140,20 +137,8 @@ VARIABLE = [r"\d{4}-\d\d-\d\dT[\d:.]+Z", r"\d\d/\w{3}/\d{4}:[\d:.]+", r"(?<![\d.
             r"\b([0-9a-f]{8}){1,2}\b", r"0x[0-9a-f]+", r"(?<=10\.10\.10\.50:)\d{5}", r"\b(\d+m)?\d+ ?m?s\b",
             r"(?<=pid )\d+", r"(?<=since_s=)\d+"]
 
-# For each release and command, the patterns of the lines that this version has corrected.
-CORRECTED = {release.THIRD: {
-    "show sess": r'name="-"',  # an absent value is null
-    "show errors": r'name="-"',
-    "diagnose": r"run `diagnose \S+` there",  # not advised if the node is this one
-}, release.FOURTH: {
-    "": r"non_tls_backend takes such clients",  # in any command; this advice did not say whom it admits
-}, release.FIFTH: {
-    "": r"use https://",  # a guess is now a "possible remedy"
-}, release.SIXTH: {
-    "": r"use https:// for this port",
-}, release.SEVENTH: {
-    "": r"use https:// for this port",  # the advice now begins with mode = "tcp"
-}}
+# For each command, a pattern for the lines that this version has corrected. Empty it after a release.
+CORRECTED: dict[str, str] = {}
 
 
 class ScriptedNode(Node):
@@ -189,18 +174,10 @@ def lines_of(command, output):
     return lines
 
 
-def script_of(commit, commands):
-    """Return the changes, the reads and the last changes for a release with these commands."""
-    shows = [name for name in commands if name.startswith("show ") and name != "show trace"]
-    if commit == release.THIRD:
-        return CHANGES, shows + READS, LAST_CHANGES
-    changes = LATER_CHANGES + CHANGES + ([] if commit == release.FOURTH else FIFTH_CHANGES)
-    return changes, shows + LATER_READS + READS, LAST_CHANGES + LATER_LAST_CHANGES
-
-
-def run_script(node, clients, changes, reads, last_changes):
+def run_script(node, clients, commands):
     """Return the lines of each command's output, for each aegisctl in `clients`."""
     outputs = {client: {} for client in clients}
+    reads = [name for name in commands if name.startswith("show ") and name != "show trace"] + READS
 
     def record(client, line, output):
         key = line + " " * (line in outputs[client])  # a command may be sent twice
@@ -213,7 +190,7 @@ def run_script(node, clients, changes, reads, last_changes):
                 record(client, line, response)
 
     wait_until(node.holds, 30, "the VIP")
-    ask(changes)
+    ask(CHANGES)
     with socket.create_connection((VIP, 443), 10 * SLOW) as refused:
         refused.sendall(b"GET / HTTP/1.0\r\n\r\n")
         read_all(refused)
@@ -228,20 +205,15 @@ def run_script(node, clients, changes, reads, last_changes):
                 record(client, line, result.stdout + result.stderr)
                 outputs[client][line].insert(0, f"status {result.returncode};")
     (node.folder / "aegislb").unlink()  # `upgrade` then fails, and the node keeps its process
-    ask(last_changes)
+    ask(LAST_CHANGES)
     node.end()
     return outputs
 
 
-@pytest.fixture(scope="module", params=release.since(release.THIRD))
-def commit(request):
-    return request.param
-
-
 @pytest.fixture(scope="module")
-def runs(tmp_path_factory, authority, commit):
+def runs(tmp_path_factory, authority):
     """The outputs by (daemon, aegisctl), each "old" or "new", and the release's commands."""
-    old = release.built_tree(commit)
+    old = release.built_tree()
     clients = {"old": old / "aegisctl", "new": AEGISCTL}
     outputs, commands = {}, {}
     for daemon, tree in ("old", old), ("new", Path(AEGISLB).parent):
@@ -254,16 +226,16 @@ def runs(tmp_path_factory, authority, commit):
             try:
                 release.start(node, release.install(tree, node.folder))
                 commands = commands or socket_commands(node)
-                for client, output in run_script(node, clients, *script_of(commit, commands)).items():
+                for client, output in run_script(node, clients, commands).items():
                     outputs[daemon, client] = output
             finally:
                 server.end()
     return outputs, commands
 
 
-def missing_lines(commit, command, old, new):
+def missing_lines(command, old, new):
     """Return the lines of `old` that `new` does not have. Text must also keep its order."""
-    corrected = [pattern for start, pattern in CORRECTED.get(commit, {}).items() if command.startswith(start)]
+    corrected = [pattern for start, pattern in CORRECTED.items() if command.startswith(start)]
     missing, at = [], 0
     for line in old:
         if any(re.search(pattern, line) for pattern in corrected):
@@ -277,9 +249,9 @@ def missing_lines(commit, command, old, new):
     return missing
 
 
-def differences(commit, old, new):
+def differences(old, new):
     return "".join(f"\n{command}\n  lacks: {missing}\n  has: {new[command]}"
-                   for command in old if (missing := missing_lines(commit, command, old[command], new[command])))
+                   for command in old if (missing := missing_lines(command, old[command], new[command])))
 
 
 def test_script_has_every_command_of_the_release(runs):
@@ -289,19 +261,8 @@ def test_script_has_every_command_of_the_release(runs):
     assert [name for name in commands if not any(line.startswith(f"{name} ") for line in sent)] == []
 
 
-@pytest.mark.parametrize("aegisctl", ["new", "old"])
-def test_commands_keep_their_output(runs, commit, aegisctl):
+@pytest.mark.parametrize("daemon, aegisctl", [("new", "new"), ("new", "old"), ("old", "new")])
+def test_commands_keep_their_output(runs, daemon, aegisctl):
     outputs, _ = runs
-    found = differences(commit, outputs["old", "old"], outputs["new", aegisctl])
-    assert not found, found
-
-
-def test_aegisctl_gives_a_clear_result_with_the_released_daemon(runs, commit):
-    outputs, _ = runs
-    mixed = outputs["old", "new"]
-    refused = {command for command, lines in mixed.items() if lines == ["status 1;", OLD_DAEMON]}
-    assert all(command.endswith(" --json") for command in refused) and "show info --json" not in refused
-    assert commit == release.THIRD or not refused
-    expected = {command: lines for command, lines in outputs["old", "old"].items() if command not in refused}
-    found = differences(commit, expected, mixed)
+    found = differences(outputs["old", "old"], outputs[daemon, aegisctl])
     assert not found, found

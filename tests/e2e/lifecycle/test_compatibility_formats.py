@@ -1,9 +1,11 @@
-"""The formats that release 1dbed60f introduced. Each is written by one version and read by the other, both ways."""
+"""Mirrored connections, join tokens and small state files, between the latest release and this version.
+
+Each is written by one version and read by the other, both ways.
+"""
 
 import contextlib
 import http.client
 import json
-import re
 import subprocess
 from pathlib import Path
 
@@ -29,15 +31,10 @@ STICKY = """listeners = ( { name = "web"; mode = "http"; bind = 80; routes = ( {
 backends = ( { name = "app"; sticky = { cookie = "sid"; }; servers = ["10.10.10.50:81", "10.10.10.50:82"]; } );"""
 
 
-@pytest.fixture(params=release.since(release.THIRD))
-def commit(request):
-    return request.param
-
-
 @pytest.fixture(params=["upgrade", "rollback"])
-def trees(request, commit):
+def trees(request):
     """The folders with the programs of the writer and of the reader."""
-    pair = release.built_tree(commit), Path(AEGISLB).parent
+    pair = release.built_tree(), Path(AEGISLB).parent
     return pair if request.param == "upgrade" else pair[::-1]
 
 
@@ -101,7 +98,7 @@ def test_hot_upgrade_hands_over_mirrored_connections_and_copies(tmp_path, trees)
         finish(bed, link, download)
 
 
-def test_join_token_works_on_the_other_version(tmp_path, commit, trees):
+def test_join_token_works_on_the_other_version(tmp_path, trees):
     def cluster(tree, folder, *words):
         command = [tree / "aegisctl", "-s", "/nonexistent", "cluster", *words, "--dir", folder]
         return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, umask=0o077).stdout
@@ -113,9 +110,6 @@ def test_join_token_works_on_the_other_version(tmp_path, commit, trees):
         folder = tmp_path / role
         cluster(trees[1], folder, "join", token)
         keys = {path.name: path.read_text() for path in folder.glob("*.key")}
-        if commit == release.THIRD and trees[1] == release.built_tree(commit):
-            # That release keeps the token's admin key as a comment.
-            keys["cluster.key"] = re.sub(r"# admin admin1-\S+\n\Z", "", keys["cluster.key"])
         expected = ["cluster.key"] + ["tls.key"] * (role != "balancer")
         assert keys == {name: (first / name).read_text() for name in expected}
         assert ("127.0.0.100/8" in (folder / "cluster.conf").read_text()) == (role != "backend")

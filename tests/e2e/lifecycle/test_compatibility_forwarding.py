@@ -57,5 +57,5 @@ def test_a_pair_forwards_as_the_release_does(towns, authority, version):
     with forward_labs(towns, authority) as make:
         lab = make(quic="", applications=applications('health = { type = "none"; }; retries = 0;'))
         for node in lab.nodes if version == "released" else ():
-            node.program = str(release.built_tree(release.LATEST) / "aegislb")
+            node.program = str(release.built_tree() / "aegislb")
         assert observe(lab) == RELEASED

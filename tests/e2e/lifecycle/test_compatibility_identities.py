@@ -1,4 +1,4 @@
-"""The formats that release f4ba2497 introduced: identities, signed and forwarded requests, and shared revisions.
+"""Identities, signed and forwarded requests, and shared revisions, between the latest release and this version.
 
 Each is written by one version and read by the other, both ways.
 """
@@ -23,15 +23,10 @@ from harness.town import genkey
 BAN, VISITOR = "192.0.2.1/32", "198.51.100.7"
 
 
-@pytest.fixture(params=release.since(release.FOURTH))
-def released(request):
-    return release.built_tree(request.param)
-
-
 @pytest.fixture(params=["upgrade", "rollback"])
-def trees(request, released):
+def trees(request):
     """The folders with the programs of the writer and of the reader."""
-    pair = released, Path(AEGISLB).parent
+    pair = release.built_tree(), Path(AEGISLB).parent
     return pair if request.param == "upgrade" else pair[::-1]
 
 
@@ -131,7 +126,7 @@ def test_proxy_signature_is_verified_by_the_other_version(mixed_lab):
     lab.await_serving(A, node)
     assert lab.get(A).sent["x-forwarded-for"] == CLIENT
 
-    # The node has not fallen back on trusting the balancer's address, as it does for a release that cannot sign.
+    # The node has not fallen back on trusting the balancer's address.
     assert "proxy_unsigned" not in node.ask("show problems json")
     with inside(lab.town.machine(balancer.name)):
         unsigned = socket.create_connection((node.address, 443), 30 * SLOW)

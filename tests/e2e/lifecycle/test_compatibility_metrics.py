@@ -1,9 +1,7 @@
-"""The metric families of each release since 1dbed60f still exist. Their order is not an interface."""
+"""The metric families of the latest release still exist. Their order is not an interface."""
 
 import re
 import urllib.request
-
-import pytest
 
 from harness import release
 from harness.actors import AEGISLB
@@ -25,9 +23,8 @@ def families(folder, program):
             return re.findall(r"^# TYPE (\S+)", response.read().decode(), re.M)
 
 
-@pytest.mark.parametrize("commit", release.since(release.THIRD))
-def test_released_metric_families_remain(tmp_path, commit):
-    old = families(tmp_path / "old", release.built_tree(commit) / "aegislb")
+def test_released_metric_families_remain(tmp_path):
+    old = families(tmp_path / "old", release.built_tree() / "aegislb")
     new = families(tmp_path / "new", AEGISLB)
     assert "aegislb_alerts_firing" in old and "aegislb_vip_held" in old
     assert sorted(name for name in new if name in old) == sorted(old)

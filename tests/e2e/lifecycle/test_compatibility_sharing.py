@@ -1,7 +1,5 @@
-"""The formats that release 00a9fc0b introduced for a shared configuration: join token 2, init.pending, and the sources
-of a revision. Each is written by one version and read by the other, both ways.
-
-Its CA roots and its outlier, MAC and broken-host records are tested with their features.
+"""A join token with an admin key, init.pending and the sources of a revision, between the latest release and this
+version. Each is written by one version and read by the other, both ways.
 """
 
 import re
@@ -24,7 +22,7 @@ PART = 'listeners = ( { name = "a"; mode = "http"; bind = 80; routes = ( { respo
 @pytest.fixture(params=["upgrade", "rollback"])
 def trees(request):
     """The folders with the programs of the writer and of the reader."""
-    pair = release.built_tree(release.LATEST), Path(AEGISLB).parent
+    pair = release.built_tree(), Path(AEGISLB).parent
     return pair if request.param == "upgrade" else pair[::-1]
 
 
@@ -52,7 +50,7 @@ def join_and_start(cluster, printed):
     assert cluster.settle() == 1
 
 
-def test_token_2_carries_the_name_and_the_admin_key(cluster, trees):
+def test_a_token_carries_the_name_and_the_admin_key(cluster, trees):
     first, second = cluster.nodes
     join_and_start(cluster, first.output(INIT))
     assert all(runs_program(node, tree / "aegislb", node.root) for node, tree in zip(cluster.nodes, trees))

@@ -1,4 +1,4 @@
-"""The cluster simulator, with a release's lib/gossip and lib/elect linked in beside this version's.
+"""The cluster simulator, with the latest release's lib/gossip and lib/elect linked in beside this version's.
 
 Each simulated node runs one of the two. In ordinary seeds every start picks again, so restarts upgrade and roll back.
 """
@@ -14,7 +14,7 @@ from harness import release
 from harness.release import SOURCE
 
 SEEDS = int(os.environ.get("AEGISLB_SEEDS", "100"))
-INVARIANTS = "tests/unit/lib/elect/invariants"  # older releases have this code in lib/elect
+INVARIANTS = "tests/unit/lib/elect/invariants"
 PROTOTYPE = r"(?m)^([a-z][\w ]*?[ *])((?:gossip|elect)_\w+)\(\s*((?:const )?struct (?:gossip|elect) \*[^;{]*)\);"
 
 # An instance of the release has the lowest bit of its pointer set. An election follows its node's gossip.
@@ -65,15 +65,15 @@ def compile_with(tree, libraries, output, *arguments):
     """Compile these libraries of a source tree. The build's own archives may need a sanitizer's runtime."""
     (output.parent / "config-build.h").touch()  # the simulator uses no optional feature
     sources = [path for name in libraries for path in sorted(tree.glob(f"lib/{name}/*.c"))]
-    sources += tree.glob(f"{INVARIANTS}.c")
+    sources.append(tree / f"{INVARIANTS}.c")
     run("cc", "-std=gnu17", "-D_GNU_SOURCE", f"-I{tree}/lib", f"-I{output.parent}", "-o", output, *sources, *arguments)
 
 
-@pytest.fixture(scope="module", params=release.since(release.THIRD))
-def simulator(request, tmp_path_factory):
+@pytest.fixture(scope="module")
+def simulator(tmp_path_factory):
     if not all(map(shutil.which, ("cc", "ld", "nm", "objcopy"))):
         pytest.skip("linking the simulator needs a compiler and binutils")
-    tree, folder = release.built_tree(request.param), tmp_path_factory.mktemp("sim")
+    tree, folder = release.built_tree(), tmp_path_factory.mktemp("sim")
     old = folder / "old.o"
     compile_with(tree, ["gossip", "elect", "base"], old, "-r", "-nostdlib")
     names = [line.split()[-1] for line in run("nm", "--defined-only", "--extern-only", old).splitlines()]
@@ -86,8 +86,8 @@ def simulator(request, tmp_path_factory):
     (folder / "dispatch.c").write_text(DISPATCH + "".join(wrapper(*f, f[1] in names) for f in functions))
     wrapped = ["gossip_new", "elect_new", *(name for _, name, _ in functions)]
     compile_with(SOURCE, ["gossip", "elect", "hostmatch", "base"], folder / "sim", "-DSIM_MIXED",
-                 f"-DSIM_LEGACY_RELEASE={int(request.param == release.THIRD)}", *SOURCE.glob("tests/sim/*.c"),
-                 folder / "dispatch.c", old, *(f"-Wl,--wrap={name}" for name in wrapped), "-lsodium")
+                 *SOURCE.glob("tests/sim/*.c"), folder / "dispatch.c", old,
+                 *(f"-Wl,--wrap={name}" for name in wrapped), "-lsodium")
     return folder / "sim"
 
 

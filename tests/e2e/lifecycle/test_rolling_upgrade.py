@@ -1,4 +1,4 @@
-"""A live cluster of a release is upgraded node by node, and rolled back in the same way."""
+"""A live cluster of the latest release is upgraded node by node, and rolled back in the same way."""
 
 import contextlib
 import json
@@ -38,9 +38,8 @@ def check(lab, certificate):
 
 
 @pytest.mark.parametrize("how", ["upgrade", pytest.param("restart", marks=pytest.mark.long)])
-@pytest.mark.parametrize("commit", release.since(release.THIRD))
-def test_the_vip_bans_drains_and_certificates_survive_an_upgrade_and_a_rollback(towns, commit, how):
-    released, current = release.built_tree(commit), Path(AEGISLB).parent
+def test_the_vip_bans_drains_and_certificates_survive_an_upgrade_and_a_rollback(towns, how):
+    released, current = release.built_tree(), Path(AEGISLB).parent
     lab = AcmeCluster(towns, balancers=3, backends=2)
     nodes = [*lab.balancers, *lab.nodes]
     with contextlib.ExitStack() as stack:
@@ -56,9 +55,8 @@ def test_the_vip_bans_drains_and_certificates_survive_an_upgrade_and_a_rollback(
         for daemon in daemons.values():
             stack.callback(daemon.end)
 
-        ids = set() if commit == release.THIRD else {node.cluster()["cluster_id"] for node in nodes}
+        ids = {node.cluster()["cluster_id"] for node in nodes}
         for tree in (current, released, current):
-            has_id = tree == current or commit != release.THIRD
             for node in nodes:
                 release.install(tree, node.folder)
                 if how == "upgrade":
@@ -67,10 +65,8 @@ def test_the_vip_bans_drains_and_certificates_survive_an_upgrade_and_a_rollback(
                     node.end()
                     node.start()
                 assert runs_program(node, tree / "aegislb")
-                assert ("cluster_id" in node.cluster()) == has_id
                 check(lab, certificate)
-            if has_id:
-                ids |= {node.cluster()["cluster_id"] for node in nodes}
+            ids |= {node.cluster()["cluster_id"] for node in nodes}
         assert len(ids) == 1
         if how == "upgrade":
             now = lab.balancers[0].cluster()["vips"][0]

@@ -156,8 +156,8 @@ def test_sign_out_revokes_one_session_for_good(site):
         assert 429 in {login(password="guess").status for _ in range(9)}
 
 
-def test_downgrade_to_a_release_serves_and_accepts_no_revoked_token(site, monkeypatch):
-    older, program = release.built_tree(release.SECOND) / "aegislb", site.folder / "aegislb"
+def test_downgrade_serves_and_accepts_no_revoked_token(site, monkeypatch):
+    older, program = release.built_tree() / "aegislb", site.folder / "aegislb"
     shutil.copy(actors.AEGISLB, program)
     monkeypatch.setattr(actors, "AEGISLB", str(program))
     node, ended = dashboard_lab.start(site), token()

@@ -159,9 +159,8 @@ def test_a_distant_upload_gets_a_receive_buffer_that_can_grow(tmp_path):
         assert int(re.search(r"\brb(\d+)", shown)[1]) != 512 << 10
 
 
-@pytest.mark.parametrize("commit", release.since(release.FOURTH))
-def test_an_earlier_release_accepts_the_header(tmp_path, commit):
-    with tiers(tmp_path, "cubic", program=release.built_tree(commit) / "aegislb") as bed:
+def test_the_latest_release_accepts_the_header(tmp_path):
+    with tiers(tmp_path, "cubic", program=release.built_tree() / "aegislb") as bed:
         link = open_response(bed)
         bed.wait_replicated(1)
         link.download(100_000).finish()

@@ -1,15 +1,11 @@
 """Copies on the other balancers, changes of owner, and hot upgrades."""
 
 import csv
-import json
 import os
 import re
-import shutil
 import signal
 import time
 
-from harness import release
-from harness.actors import AEGISLB
 from harness.lab import wait_until
 from harness.labs.mirror_lab import PASSTHROUGH, Bed
 from harness.town import VIP
@@ -135,23 +131,6 @@ def test_a_full_standby_is_reported_and_a_move_resets_the_rest(tmp_path):
             link.exchange()
 
 
-def test_an_older_peer_is_reported_and_a_move_resets(tmp_path):
-    older = release.built_tree(release.SECOND) / "aegislb"
-    with Bed(tmp_path, balancers=2, start=False) as bed:
-        bed.vips = f'{{ address = "{VIP}/24"; interface = "eth0"; }}'
-        bed.first.start()
-        bed.second.start(prefix=("sh", "-c", 'shift; exec "$0" "$@"', str(older)), mirror="")
-        bed.first.move(VIP, "lb-01")
-        bed.wait_owner(but="lb-02")
-        link = bed.open()
-        wait_counts(bed.first, mirrored=1, confirmed=0)
-        problems = json.loads(bed.first.ask("show problems json"))
-        assert "mirror_peer" in json.dumps(problems) and "older release" in json.dumps(problems)
-        bed.first.move(VIP, "lb-02")
-        link.wait_reset()
-        assert bed.wait_logged(link)["cause"] == "vip_moved"
-
-
 def test_upgrades_keep_connections_and_copies(tmp_path):
     with Bed(tmp_path, balancers=2, mirror=NEVER) as bed:
         link = bed.open()
@@ -171,24 +150,6 @@ def test_upgrades_keep_connections_and_copies(tmp_path):
         assert link.counts().items() <= line.items()
         assert bytes_out(bed.first) + bytes_out(bed.second) == int(line["bytes_out"])
         wait_until(lambda: not bed.first.entries() and not bed.second.entries(), what="empty tables")
-
-
-def test_a_downgrade_leaves_the_connections_in_the_old_process(tmp_path):
-    older, program = release.built_tree(release.SECOND) / "aegislb", tmp_path / "aegislb"
-    shutil.copy(shutil.which(AEGISLB), program)
-    with Bed(tmp_path, start=False) as bed:
-        node = bed.first.start(prefix=("sh", "-c", 'shift; exec "$0" "$@"', str(program)))
-        link = bed.open()
-        bed.wait_mirrored(link)
-        program.unlink()
-        shutil.copy(older, program)
-        node.write(mirror="")
-        node.upgrade()
-        link.exchange()
-        link.close()
-        assert link.counts().items() <= bed.wait_logged(link).items()
-        assert node.exit_status() == 0
-        assert not bed.run("lb-01", "tc", "filter", "show", "dev", "eth0", "ingress")
 
 
 def test_a_failed_upgrade_resumes_mirroring(tmp_path):

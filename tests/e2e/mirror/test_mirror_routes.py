@@ -206,9 +206,8 @@ def test_a_server_on_a_balancer_survives_moves(tmp_path, place):
 
 
 @pytest.mark.parametrize("starts_old", [True, False], ids=["old programs", "new programs"])
-@pytest.mark.parametrize("commit", release.since(release.THIRD))
-def test_each_daemon_works_with_inherited_programs(tmp_path, commit, starts_old):
-    trees = [Path(AEGISLB).parent, release.built_tree(commit)][::-1 if starts_old else 1]
+def test_each_daemon_works_with_inherited_programs(tmp_path, starts_old):
+    trees = [Path(AEGISLB).parent, release.built_tree()][::-1 if starts_old else 1]
     with Bed(tmp_path, start=False) as bed:
         node, links = bed.first, []
         release.start(node, release.install(trees[0], node.folder))

@@ -371,7 +371,7 @@ def test_a_node_that_lost_its_network_sends_no_false_alerts(towns, apis):
     assert received(api) == [(state, "member_lost", node.name) for state in ("firing", "resolved")]
 
 
-def test_members_of_the_previous_release_are_watched_and_relay(towns, apis, monkeypatch):
+def test_members_of_the_latest_release_are_watched_and_relay(towns, apis, monkeypatch):
     program = release.built_tree() / "aegislb"
     town, api = towns.make(balancers=2, backends=1, health=TCP_CHECKS, vips=""), apis()
     new, old = town.nodes.values()
@@ -385,5 +385,5 @@ def test_members_of_the_previous_release_are_watched_and_relay(towns, apis, monk
     wait_received(api, 2)
     old.kill()
     assert wait_received(api, 3) == [DOWN, UP, ("firing", "member_lost", old.name)]
-    old.start()  # its state file has items of a kind that it does not know
+    old.start()
     assert wait_received(api, 4)[3] == ("resolved", "member_lost", old.name)

@@ -195,11 +195,10 @@ def test_stored_certificate_behind_a_wider_route_is_listed_before_it_expires(lab
     assert list(listed(node).values()) == ["warning"]
 
 
-@pytest.mark.parametrize("commit", release.since(release.SIXTH))
-def test_alert_in_a_mixed_pair_and_across_a_hot_upgrade(labs, commit):
+def test_alert_in_a_mixed_pair_and_across_a_hot_upgrade(labs):
     lab = labs(2)
     old, new = lab.nodes
-    old.program = str(release.install(release.built_tree(commit), old.folder))
+    old.program = str(release.install(release.built_tree(), old.folder))
     lab.run(tls=files(lab.write_certificate(HOST, 12)))
     assert lab.wait_alerts(1) == ["warning"]
     for n, day in enumerate((4, 5.1), 2):

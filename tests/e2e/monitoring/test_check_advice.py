@@ -34,7 +34,7 @@ def test_advice_survives_a_hot_upgrade(site, monkeypatch, case, first):
 
     this = actors.AEGISLB
     program = site.folder / "aegislb"
-    shutil.copy(this if first == "this" else release.built_tree(release.LATEST) / "aegislb", program)
+    shutil.copy(this if first == "this" else release.built_tree() / "aegislb", program)
     monkeypatch.setattr(actors, "AEGISLB", str(program))
     site.start_recorder(port=8000, serve=serve)
     lb = site.start_balancer(

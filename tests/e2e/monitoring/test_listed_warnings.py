@@ -74,7 +74,7 @@ def test_a_script_gets_an_empty_reply_unless_it_asks_for_severities(site):
 
 
 def test_aegisctl_of_the_latest_release_prints_the_warning_and_succeeds(site):
-    old = release.built_tree(release.LATEST) / "aegisctl"
+    old = release.built_tree() / "aegisctl"
     lb = plain(site, backend=unused(1))
     for command in (["reload"], ["status", "all"], ["show", "problems"]):
         result = subprocess.run([old, "-s", lb.socket, *command], capture_output=True, text=True, timeout=60 * SLOW)

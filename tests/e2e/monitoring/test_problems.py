@@ -14,7 +14,6 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from harness import release
 from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import BALANCER, SLOW, Process, inside, wait_until
 from harness.labs.anycast_lab import Fabric
@@ -325,11 +324,3 @@ def test_each_show_command_gives_json_or_refuses(site):
     assert {"show dns", "show usage", "show routes"} <= gives_json
     assert show(node, "routes") == json.loads(page("/api/v1/routes"))
     assert show(node, "usage")["servers"]["used"] == 4
-
-
-def test_aegisctl_lists_the_problems_of_a_daemon_without_the_list(site):
-    program = release.built_tree() / "aegislb"
-    node = site.start_balancer(prefix=("sh", "-c", f'shift; exec "{program}" "$@"', "sh"), health='type = "none";')
-    assert "2 of 2 servers up" in ctl(node).stdout
-    node.ask("set server aegis/aegis-01 health down")
-    assert re.search(r"PROBLEMS\n  aegis/aegis-01 +warning +DOWN", ctl(node).stdout)

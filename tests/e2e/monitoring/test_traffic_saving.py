@@ -1,4 +1,4 @@
-"""A large traffic.json: the bytes that a save writes, and sharing the file with earlier releases."""
+"""A large traffic.json: the bytes that a save writes, and sharing the file with the latest release."""
 
 import json
 import re
@@ -57,9 +57,8 @@ def test_a_periodic_save_writes_only_the_new_bytes(site, saved):
     assert ingress(start(site)) == {**HISTORY, "echo": 21}
 
 
-@pytest.mark.parametrize("commit", release.COMMITS[1:])
-def test_releases_and_this_version_read_each_others_totals(site, saved, monkeypatch, commit):
-    old = str(release.built_tree(commit) / "aegislb")
+def test_the_latest_release_and_this_version_read_each_others_totals(site, saved, monkeypatch):
+    old = str(release.built_tree() / "aegislb")
     for visits, program in enumerate([old, AEGISLB, AEGISLB, old, AEGISLB], 1):
         monkeypatch.setattr(actors, "AEGISLB", program)
         assert visit_and_stop(site, 1) == {**HISTORY, "echo": visits}
@@ -67,7 +66,7 @@ def test_releases_and_this_version_read_each_others_totals(site, saved, monkeypa
 
 @pytest.mark.parametrize("first, second", [("release", "this"), ("this", "this"), ("this", "release")])
 def test_a_draining_process_shares_the_file(site, saved, monkeypatch, first, second):
-    trees = {"release": release.built_tree(release.LATEST), "this": Path(AEGISLB).parent}
+    trees = {"release": release.built_tree(), "this": Path(AEGISLB).parent}
     visit_and_stop(site, 4000)
     program = release.install(trees[first], site.folder)
     monkeypatch.setattr(actors, "AEGISLB", str(program))

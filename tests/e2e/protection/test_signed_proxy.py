@@ -391,29 +391,15 @@ def test_clocks_may_differ(town):
 
 @pytest.mark.parametrize("old", ["lb-02", "aegis-01"])
 def test_a_released_node_works_and_upgrades_in_both_directions(town, old):
-    released = release.built_tree(release.THIRD) / "aegislb"
+    released = release.built_tree() / "aegislb"
     first, second, node = start(town, {old: released})
 
-    def check(program):
-        listed = {"lb-02": [second.address, VIP]} if program == released and old == "lb-02" else {}
-        wait_until(lambda: node.unsigned() == listed, 30, f"the problems {listed}")
-        assert get_from(town, second.name, NODE, header=FORGED_V1) == ("vpn" if program == released else None)
-        trusts_all = program == released and old == node.name
-        assert get_from(town, first.name, NODE, header=FORGED_V1) == ("vpn" if trusts_all else None)
+    def check():
+        assert not node.unsigned()
+        assert [get_from(town, balancer.name, NODE, header=FORGED_V1) for balancer in (first, second)] == [None, None]
 
-    check(released)
+    check()
     with successors([]) as pids, steady_clients(town, first.address, second.address):
         for program in (AEGISLB, released):
             pids.append(town.nodes[old].upgrade(program))
-            check(program)
-
-
-def test_a_released_balancer_is_not_trusted_after_it_has_left(town):
-    _, balancer, node = start(town, {"lb-02": release.built_tree(release.THIRD) / "aegislb"})
-    wait_until(lambda: all(town.nodes[name].cluster()["quorum"]["alive"] == 2 for name in town.names), 30, "two voters")
-    town.wait_owner()
-    assert get_from(town, balancer.name, NODE, header=FORGED_V1) == "vpn"
-    balancer.ask("leave")
-    balancer.end()
-    wait_until(lambda: not node.unsigned(), 30, "the problem to end")
-    assert get_from(town, balancer.name, NODE, header=FORGED_V1) is None
+            check()

@@ -117,9 +117,8 @@ def check_all_kinds(lab, home, restart, versions=(1, 2), pause=0):
     assert sorted(application.requests) == [f"/api/{name}" for name in (*versions, "post", "upload", "ws")]
 
 
-def run_released(node, commit):
-    node.program = str(release.built_tree(commit) / "aegislb")
-    node.changes.update(applications=applications(), top=node.changes["top"].replace(WAIT, ""))
+def run_released(node):
+    node.program = str(release.built_tree() / "aegislb")
 
 
 # --- sites ---
@@ -222,14 +221,14 @@ def test_the_queue_limit_applies_to_forwarded_requests(labs):
 
 # --- the balancer ---
 
-@pytest.mark.parametrize("commit", [None, *map(long, release.since(release.SIXTH))])
-def test_the_balancer_prefers_a_serving_node_and_then_a_waiting_one(labs, commit):
+@pytest.mark.parametrize("balancer", ["current", long("released")])
+def test_the_balancer_prefers_a_serving_node_and_then_a_waiting_one(labs, balancer):
     lab = labs("tiers", nodes=3, cluster="forward = false;")
     wide, home, second = lab.nodes
     give_routes([wide], route("*.aegisagent.ai", to=B))
     second.changes["applications"] = applications()
-    if commit:
-        run_released(lab.balancer, commit)
+    if balancer == "released":
+        run_released(lab.balancer)
     lab.start().stop_application(home, A)
     await_restart(lab)
     assert {lab.get(version=version).result for version in VERSIONS * 2} == {second.name}
@@ -305,16 +304,15 @@ def remove(lab, node):
 
 
 @pytest.mark.parametrize("layout, other_has", [
-    ("pair", "a stopped copy"), ("tiers", "a wider route"),
-    *(("pair", commit) for commit in release.since(release.SIXTH)),
+    ("pair", "a stopped copy"), ("tiers", "a wider route"), ("pair", "the latest release"),
     *(long("pair", kind) for kind in ("a copy", "an unlabelled copy", "no route", "a wider route")),
     *(long("tiers", kind) for kind in ("a copy", "a stopped copy", "no route"))])
 def test_a_container_waits_on_its_node(labs, layout, other_has):
     lab = labs(layout, True, routes=routes(C))
     other, home = lab.nodes[::-1] if "unlabelled" in other_has else lab.nodes
     label = home if "copy" in other_has else None
-    if other_has in release.COMMITS:
-        run_released(other, other_has)
+    if other_has == "the latest release":
+        run_released(other)
     lab.start()
     run(home, home=label)
     if label:

@@ -313,14 +313,13 @@ def test_label_values(lb):
         'c5: aegislb.restart_wait: found "11m"', 'c6: aegislb.restart_wait: found "60"']
 
 
-@pytest.mark.parametrize("commit", release.since(release.SIXTH))
-def test_previous_release_reads_the_saved_routes(lb, commit):
+def test_latest_release_reads_the_saved_routes(lb):
     lb.run("web", router("web", HOST))
     lb.run("new", router("new", "Host(`new.test`)"), is_starting=True)
     lb.launch()
     lb.stop()
     assert "awaits" in (lb.folder / "state/discovered.conf").read_text()
-    output = subprocess.check_output([release.built_tree(commit) / "aegislb", "-f", lb.conf, "--explain",
+    output = subprocess.check_output([release.built_tree() / "aegislb", "-f", lb.conf, "--explain",
                                       "a.test"], text=True, stderr=subprocess.STDOUT)
     assert "docker:web-p" in output and "warning: " + str(lb.folder / "state") not in output
 

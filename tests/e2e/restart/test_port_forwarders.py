@@ -246,7 +246,7 @@ def running(node, program):
 
 @pytest.mark.parametrize("server", ["threads", pytest.param("gunicorn", marks=pytest.mark.long)])
 @pytest.mark.parametrize("is_forwarded", [False, True], ids=["direct", "forwarded"])
-def test_crashing_page_is_repeated_no_more_than_in_0_6_0_and_delays_nobody(node, tmp_path, server, is_forwarded):
+def test_crashing_page_is_repeated_as_in_the_release_and_delays_nobody(node, tmp_path, server, is_forwarded):
     """With its one worker, gunicorn has nobody to accept connections after each crash."""
     def visit(program):
         counts = []
@@ -261,7 +261,7 @@ def test_crashing_page_is_repeated_no_more_than_in_0_6_0_and_delays_nobody(node,
     def crashes():
         return len(record.read_text().split()) if server == "gunicorn" else application.paths.count("/crash")
 
-    old = release.built_tree(release.SEVENTH) / "aegislb"
+    old = release.built_tree() / "aegislb"
     address, record = BEHIND if is_forwarded else ONE, tmp_path / "app/crashes"
     with contextlib.ExitStack() as stack:
         if server == "gunicorn":
@@ -272,5 +272,5 @@ def test_crashing_page_is_repeated_no_more_than_in_0_6_0_and_delays_nobody(node,
         if is_forwarded:
             stack.enter_context(socat(node.machine, tmp_path / "socat", ONE[1], BEHIND[1]))
         before, now = visit(old), visit(None)
-    print(f"deliveries of a GET, a POST and a GET: {before} in 0.6.0, and {now} now")
+    print(f"deliveries of a GET, a POST and a GET: {before} in the latest release, and {now} now")
     assert now == before and now[1] == 1

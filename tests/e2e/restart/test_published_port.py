@@ -99,7 +99,7 @@ def test_page_that_ends_a_worker_behind_a_published_port(start):
         assert [project.lab.get(A, path).status for path in ("/crash", "/")] == [502, 200]
         return len(record.read_text().split())
 
-    old = release.built_tree(release.SEVENTH) / "aegislb"
+    old = release.built_tree() / "aegislb"
     project = start(f"exec {server_command('gunicorn')}")
     record = project.folder / "crashes"
     current, project.node.program = project.node.program, old

@@ -248,7 +248,7 @@ def test_the_serving_process_notifies_systemd(node):
 
 
 def test_upgrade_from_the_latest_release_and_downgrade_under_traffic(upgraded, monkeypatch):  # noqa: F811
-    current, released = actors.AEGISLB, release.built_tree(release.LATEST) / "aegislb"
+    current, released = actors.AEGISLB, release.built_tree() / "aegislb"
     monkeypatch.setattr(actors, "AEGISLB", str(released))
     daemon, keepers = upgraded(graceful_stop="10m"), []
     load = Load(clients=2, streams=1)

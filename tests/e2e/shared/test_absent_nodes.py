@@ -1,11 +1,9 @@
 """Nodes that are new, stopped, cut off or crashing all end with one revision."""
 
 import re
-import shutil
 
 import pytest
 
-from harness import release
 from harness.lab import wait_until
 from harness.shared_lab import CLOSED_PORT, FRONT, USERS, VIP, Cluster, site, web
 
@@ -216,20 +214,3 @@ def test_a_mistake_between_the_tiers_rolls_back(cluster, mistake):
     status, output = balancer.apply(text, name=name)
     assert status == 1 and "stopped working" in output, output
     on_both_nodes(cluster, "www")
-
-
-@pytest.mark.long
-def test_a_released_node_keeps_its_own_file_beside_nodes_that_share_one(cluster):
-    tree = release.built_tree(release.THIRD)
-    first, second = cluster.start(2)
-    old = cluster.add("lb-03", start=False)
-    old.shared = None
-    old.path("/etc/aegislb.conf").write_text(
-        'user = "aegislb";\n@include "/etc/aegislb/cluster.conf"\n' + web(mark="own"))
-    old.path("/run/old").mkdir()
-    shutil.copy(tree / "aegislb", old.path("/run/old"))
-    old.output("PATH=/run/old:$PATH service start")
-    wait_until(lambda: old.name in first.live_members() & second.live_members(), 60, "the released node to join")
-
-    cluster.must_apply(web(mark="new"))
-    assert (cluster.mark(), old.mark(), old.live_members()) == ("new", "own", {"lb-01", "lb-02", "lb-03"})

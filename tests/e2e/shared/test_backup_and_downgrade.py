@@ -17,11 +17,6 @@ STAND_INS = """
 systemctl() { [ "$1" = start ] || service stop TERM; [ "$1" = stop ] || [ "$1" = disable ] || service start; }
 apt() { install /run/package/aegis* /run/bin; sh /run/package/postinst configure newer; }
 """
-# An earlier release, a setting that it rejects, and the error that its check prints.
-with_rejected_setting = pytest.mark.parametrize("commit, setting, error", [
-    (release.FIFTH, "health = { host = false; };", "health.host: found"),
-    (release.SEVENTH, "sticky = true;", "sticky: found"),
-], ids=["0.4.0", "0.6.0"])
 
 
 def commands(page, heading):
@@ -105,62 +100,23 @@ def test_a_restored_node_follows_its_peer_or_serves_the_archived_revision(pair):
     assert first.get("wiki", user="alice")[0] == 200
 
 
-@with_rejected_setting
-def test_a_downgrade_keeps_the_revision_and_the_connections(pair, commit, setting, error):
+def test_a_downgrade_keeps_the_revision_and_the_connections(pair):
     first, second = pair.nodes
     for node in pair.nodes:
-        unpack(node, release.built_tree(commit))
-    edit(first, f"s/servers =/{setting} &/")
-    pair.settle()
+        unpack(node, release.built_tree())
+    current = second.ask("show version").strip()
     with pair.traffic(VIP, second.address):
-        current = second.ask("show version").strip()
-        assert downgrade(second) == current
-        assert error in second.run("aegislb -c -f /etc/aegislb.conf").stdout
-        edit(second, f"s/{setting}//")
-        pair.settle()
-        second.output("aegisctl upgrade")
-        assert downgrade(first) == second.ask("show version").strip() != current
+        assert downgrade(second) == downgrade(first) != current
     pair.await_members()
     edit(first, "s/base/older/")
     for node in pair.nodes:
         await_site(node, "older")
 
 
-def test_an_older_member_refuses_zstd_for_all_and_accepts_gzip(pair):
-    first, second = pair.nodes
-    unpack(second, release.built_tree(release.FIFTH))
-    downgrade(second)
-    pair.await_members()
-    first.output("cat >/run/zstd.sed", 's/servers =/compress = { encodings = ["zstd", "gzip"]; }; &/; s/base/zstd/')
-    refusal = first.run("EDITOR='sed -i -f /run/zstd.sed' aegisctl edit web")
-    assert refusal.returncode != 0 and re.search(r"lb-02.*compress.encodings: unknown key", refusal.stdout)
-    assert first.mark() == second.mark() == "base"
-    edit(first, "s/servers =/compress = { level = 2; }; &/; s/base/gzip/")
-    for node in pair.nodes:
-        await_site(node, "gzip")
-
-
-@with_rejected_setting
-def test_a_downgraded_node_that_rejects_its_revision_loads_a_corrected_one(pair, commit, setting, error):
-    first, second = pair.nodes
-    unpack(second, release.built_tree(commit))
-    edit(first, f"s/servers =/{setting} &/")
-    pair.settle()
-    downgrade(second)
-    second.stop()
-    second.start()
-    pair.await_members()
-    wait_until(lambda: "shared_behind" in second.problems(), 60, "the problem")
-    assert second.mark() is None
-    edit(second, f"s/{setting}//")
-    await_site(second, "base")
-
-
-def test_separate_files_serve_on_a_release_without_shared_configurations(pair):
+def test_a_pair_returns_to_separate_files(pair):
     first, second = pair.nodes
     append, write_file, restart = commands("shared-configuration.md", "Returning to separate files")
     for node in second, first:
-        unpack(node, release.built_tree(release.THIRD))
         node.output(append + write_file + write_file.replace("/users", "/wiki.conf") + restart)
         await_site(node, "base")
         if node is second:
@@ -168,11 +124,6 @@ def test_separate_files_serve_on_a_release_without_shared_configurations(pair):
     for node in pair.nodes:
         wait_until(lambda: len(node.live_members()) == 2 and not re.search("shared_|digest", str(node.problems())), 60,
                    "a pair with equal files")
-    pair.move_vip(first)
-    with pair.traffic(VIP, second.address):
-        for node in second, first:
-            assert "0.2.0" in downgrade(node)
-            await_site(node, "base")
 
 
 @pytest.mark.parametrize("stays, is_dead", [(0, False), (1, False), (1, True)])

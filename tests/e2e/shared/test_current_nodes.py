@@ -235,7 +235,7 @@ def test_apply_says_which_nodes_need_a_restart(cluster):
 
 @pytest.mark.long
 def test_a_released_node_takes_the_vip_from_an_incomplete_node_and_is_listed_when_it_is_behind(cluster):
-    tree = release.built_tree(release.FOURTH)
+    tree = release.built_tree()
     first, old = cluster.start(2)
     old.stop()
     old.path("/run/old").mkdir()

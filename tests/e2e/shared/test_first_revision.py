@@ -364,18 +364,8 @@ def test_join_changes_no_line_of_an_edited_file(first, second):
 def test_join_replaces_the_file_of_each_released_package(first, second):
     first.write(CONF, SMALL)
     token = only_token(first(INIT))
-    for commit in release.COMMITS:
+    for commit in release.VERSIONS:
         shown = subprocess.run([*release.GIT, "show", f"{commit}:contrib/debian/aegislb.conf"], capture_output=True,
                                text=True)
         second.write(CONF, shown.stdout or PACKAGE_FILE)
         assert "now loads" in second(f"aegisctl cluster join {token}")
-
-
-def test_a_released_aegisctl_asks_for_an_upgrade_only_for_the_new_token(first, tmp_path):
-    first.write(CONF, SMALL)
-    new, plain = only_token(first(INIT)), join_tokens(first("aegisctl cluster token"))["both"]
-    released = release.built_tree(release.FOURTH) / "aegisctl"
-    join = [released, "cluster", "join", "--no-check", "--dir", tmp_path / "keys"]
-    refused = subprocess.run([*join, new], capture_output=True, text=True)
-    assert refused.returncode == 1 and "needs a newer aegislb" in refused.stderr and not (tmp_path / "keys").exists()
-    subprocess.run([*join, plain], check=True)

@@ -224,9 +224,9 @@ def test_connections_of_an_old_process_are_reset(pair: Any) -> None:
     assert p.first.exit_status() == 0
 
 
-def test_connections_of_the_previous_release_are_reset(pair: Any, tmp_path: Path, monkeypatch: Any) -> None:
+def test_connections_of_the_latest_release_are_reset(pair: Any, tmp_path: Path, monkeypatch: Any) -> None:
     program, current = tmp_path / "aegislb", cluster.AEGISLB
-    shutil.copy(release.built_tree(release.SECOND) / "aegislb", program)
+    shutil.copy(release.built_tree() / "aegislb", program)
     monkeypatch.setattr(cluster, "AEGISLB", str(program))
     p = pair(quic=False)
     sockets = p.open_all()

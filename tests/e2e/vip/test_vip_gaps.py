@@ -172,7 +172,7 @@ def test_a_pair_with_a_blocked_port_has_one_holder_and_still_fails_over(cluster,
 @pytest.mark.parametrize("released", ["lb-01", "lb-02"], ids=["standby", "owner"])
 def test_mac_addresses_are_exchanged_with_the_latest_release(cluster, released):
     """Only the announced MAC address tells the peer from any other host."""
-    program = release.built_tree(release.LATEST) / "aegislb"
+    program = release.built_tree() / "aegislb"
 
     def use_release(town):
         node = town.nodes[released]

@@ -266,15 +266,15 @@ def test_an_owner_without_servers_is_replaced_by_a_standby_with(routed, change):
 
 
 @pytest.mark.parametrize("released", ["lb-01", "lb-02"])
-def test_a_release_with_another_order_does_not_pass_the_vip_back_and_forth(routed, released):
-    """0.5.0 ranks the route above the servers."""
+def test_the_latest_release_agrees_that_servers_rank_above_the_route(routed, released):
     s = routed()
     node = s.town.nodes[released]
-    node.start = mock.patch("harness.town.AEGISLB", str(release.built_tree(release.SIXTH) / "aegislb"))(node.start)
+    node.start = mock.patch("harness.town.AEGISLB", str(release.built_tree() / "aegislb"))(node.start)
     s.start().lose_router(s.owner, "route")
     s.check_served_by(s.standby, 8)
     s.stop_application(s.standby)
-    s.check_stays(s.standby, 12)
+    s.check_served_by(s.owner, 10)
+    s.check_stays(s.owner, 4)
 
 
 @pytest.mark.parametrize("setting", ["", FIXED_GATEWAY], ids=["default", "cluster.gateway"])

@@ -45,7 +45,7 @@ GUARDS = {
     "in-flight": ("in_flight = { requests = 1; };", 429),
     "challenge": ("challenge = { requests = 0; };", 429),
     "max-body": ("max_body = 1;", 413),
-    "auto-ban": ('auto_ban = { statuses = [401]; failures = 5; within = "1h"; duration = "1h"; };', None),
+    "auto-ban": ('auto_ban = { statuses = [401]; failures = 5; per = "1h"; duration = "1h"; };', None),
 }
 # Some server reads each of these as a path under /admin.
 SPELLINGS = ["/admin/s", "/%61dmin/s", "//admin/s", "/./admin/s", "/public/../admin/s", "/public/%2e%2e/admin/s",

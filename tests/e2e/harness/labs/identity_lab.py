@@ -10,7 +10,7 @@ from harness import lab
 from harness.actors import AEGISCTL
 from harness.lab import inside, ip_batch, wait_until
 from harness.labs.installed_lab import join_tokens
-from harness.town import GATEWAY, VIP, Node
+from harness.town import GATEWAY, VIP, Node, genkey
 
 COMMON = """node = "{name}"; workers = 1; state_dir = "{node.folder}/state"; limits = {{ graceful_stop = "1s"; }};
 status = {{ socket = "{node.socket}"; }};
@@ -40,10 +40,12 @@ class Machine(Node):
         with inside(self.town.machine(self.name)):
             return subprocess.run([program, "cluster", *words, "--dir", self.etc], capture_output=True, text=True)
 
-    def init(self, vip=VIP, profile="default", program=AEGISCTL):
-        """Create a cluster, and return its tokens."""
+    def init(self, vip=VIP, profile="default", program=AEGISCTL, has_id=True):
+        """Create a cluster, and return its tokens. A key from `aegislb --genkey` has no cluster id."""
         result = self.ctl("init", "--vip", f"{vip}/24", program=program)
         assert result.returncode == 0, result.stderr
+        if not has_id:
+            self.write_keys(genkey())
         conf = self.etc / "cluster.conf"
         if profile != "default":
             conf.write_text(conf.read_text().replace("    keys ", f'    profile  = "{profile}";\n    keys '))

@@ -48,11 +48,11 @@ def await_port(process, machine, address, port):
     wait_until(listening, 60, f"port {port}")
 
 
-def server_certificate(folder, address):
+def server_certificate(folder, address, prefix=()):
     """Writes a self-signed certificate for `address`. Returns the paths of the certificate and the key."""
     pem, key = str(folder / "server.pem"), str(folder / "server.key")
-    subprocess.run(["openssl", "req", "-x509", "-nodes", "-days", "2", "-subj", "/CN=test server", "-newkey", "ec",
-                    "-pkeyopt", "ec_paramgen_curve:P-256", "-addext", f"subjectAltName=IP:{address}",
+    subprocess.run([*prefix, "openssl", "req", "-x509", "-nodes", "-days", "2", "-subj", "/CN=test server",
+                    "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-addext", f"subjectAltName=IP:{address}",
                     "-keyout", key, "-out", pem], check=True, capture_output=True)
     return pem, key
 

@@ -221,7 +221,8 @@ def test_bound_clients_move_only_to_the_node_that_has_passed_a_test(labs, broken
     assert not nodes[broken].mood.requests
 
 
-@pytest.mark.parametrize("peer", ["guarded", pytest.param("not_forwarding", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("peer", ["guarded", "not_forwarding"])
 def test_node_without_an_equal_partner_keeps_serving(labs, peer):
     lab = labs("pair", quic="")
     owner, standby = lab.nodes

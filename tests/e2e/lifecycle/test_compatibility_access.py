@@ -1,7 +1,8 @@
 """An upgrade admits no further request without credentials.
 
 Two versions run one after the other, with the same generated sites, Docker labels and state directory.
-The one exception is a path that ends with /*, which got no requests up to 0.6.0: it may serve those without a route.
+The one exception is a path that ends with /*, which 0.7.0 could leave without requests. It now takes effect as
+written, unless it would get past a login or an address list of the file without `public` or a rule of its own.
 """
 
 import json
@@ -80,10 +81,14 @@ def observe(lab, program, text, requests):
         return [lab.visit(**request) for request in requests]
 
 
-def fills_a_gap(routes, before, after):
+def is_starred_as_written(routes, has_containers, before, after):
     line = after.seen.get("x-line")
-    route = line and routes[int(line) - 3]
-    return before.status == 404 and route and (route.path or route.site and route.site.path or "").endswith("*")
+    if not line:
+        return False
+    route = routes[int(line) - 3]
+    parts = [route, route.site or route]
+    may_serve = has_containers or before.status == 404 or any(part.is_public or part.guard for part in parts)
+    return may_serve and any(part.path.endswith("*") for part in parts)
 
 
 def newly_admitted(folder, seed, old, new, stars=False):
@@ -104,7 +109,7 @@ def newly_admitted(folder, seed, old, new, stars=False):
             reached |= {response.seen.get("application") for response in after}
             if admitted := [f"{a.status}, then {b.seen['application']}: {request}"
                             for request, a, b in zip(requests, before, after)
-                            if b.seen and not a.seen and not fills_a_gap(routes, a, b)]:
+                            if b.seen and not a.seen and not is_starred_as_written(routes, "discovery" in text, a, b)]:
                 labels = [f"{c['Status']}: {c['Labels']}" for c in docker.containers.values()]
                 found.append("\n".join([*admitted[:3], *labels, text]))
     assert None in reached and len(reached) > 1

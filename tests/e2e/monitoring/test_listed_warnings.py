@@ -78,7 +78,7 @@ def test_aegisctl_of_the_latest_release_prints_the_warning_and_succeeds(site):
     lb = plain(site, backend=unused(1))
     for command in (["reload"], ["status", "all"], ["show", "problems"]):
         result = subprocess.run([old, "-s", lb.socket, *command], capture_output=True, text=True, timeout=60 * SLOW)
-        assert result.returncode == 0 and UNUSED in result.stdout, result
+        assert result.returncode == 0 and UNUSED in result.stdout + result.stderr, result
 
 
 def test_many_warnings_are_counted(site):

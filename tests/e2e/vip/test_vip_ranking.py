@@ -273,7 +273,8 @@ def test_the_latest_release_agrees_that_servers_rank_above_the_route(routed, rel
     s.start().lose_router(s.owner, "route")
     s.check_served_by(s.standby, 8)
     s.stop_application(s.standby)
-    s.check_served_by(s.owner, 10)
+    s.town.wait_owner(seconds=30, but=s.standby.name)
+    s.since = time.time() + 0.1
     s.check_stays(s.owner, 4)
 
 

@@ -22,11 +22,12 @@ from harness.peers.threaded_server import CallbackServer, tls_context
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 
 
-def copy(source, target):
+def copy(source, target, written):
     """Git keeps neither the modes nor the times of files."""
     shutil.copytree(source, target, dirs_exist_ok=True)
     for path in target, *target.rglob("*"):
         path.chmod(0o700 if path.is_dir() else 0o600)
+        os.utime(path, (written, written))
 
 
 @pytest.fixture
@@ -42,7 +43,7 @@ def lab(tmp_path, commit, facts):
     clock.set(facts["time"] + MINUTE - time.time())
     with StoredLab(tmp_path, commit, Path(AEGISLB).parent, clock.prefix()) as lab:
         for folder in (FOLDER / commit).glob("*/state"):
-            copy(folder.parent, lab.stored[folder.parent.name].folder)
+            copy(folder.parent, lab.stored[folder.parent.name].folder, facts["time"])
         try:
             yield lab
         finally:
@@ -119,7 +120,7 @@ def test_a_single_node_has_its_data(lab, facts):
             assert responses(node, "sticky.test", headers={"Cookie": facts["cookies"][port]}) == {port}
     if node.has("dns"):  # no nameserver runs
         assert node.get("named.test").text == "83"
-    if node.has("anycast"):
+    if node.has_anycast():
         assert "drained by an operator" in node.ask("show anycast")
     if node.has("acme"):
         assert {host: node.certificate(host) for host in facts["acme"]} == facts["acme"]
@@ -140,11 +141,11 @@ def check_revisions(node, facts):
 
     assert wiki() == (401, "second")
     wait_until(lambda: history() == facts["revisions"], 30, "the history")
-    printed = subprocess.check_output([AEGISLB, "-f", node.conf, "--print-config"], text=True)
+    printed = subprocess.check_output([*node.prefix, AEGISLB, "-f", node.conf, "--print-config"], text=True)
     for renamed in 'per = "7m";', f'nameservers = ["{CLIENT}:8053"];', f'allow = ["{CLIENT}"];':
         assert renamed in printed
     if node.has("sources"):
-        assert 'provider = "exec"' in node.ctl("export", "--file", "old-keys.conf")
+        assert 'provider = "exec"' in node.ctl("export", "--file", "part.conf")
     node.ctl("rollback", "--force", "web", "1")  # needs admin.key, and its public half in cluster.conf
     assert wiki() == (401, "first")
 

@@ -12,6 +12,7 @@ import sys
 import tempfile
 import time
 from pathlib import Path
+from string import Template
 from unittest import mock
 
 from harness import release
@@ -27,14 +28,16 @@ BANS = f"ban {BANNED} for 2h scanner; ban 2001:db8:bad::/64; ban {CLIENT}; unban
 CHANGES = f"""set server app/s81 state drain; set weight changed/s81 7; set maxconn server changed/s81 44
 set server changed/s82 state maint local; set server changed/s82 addr {CLIENT} port 444
 add server changed/added {CLIENT}:445 weight 3; disable server changed/s83; del server changed/s83"""
-# These keys have other names today. A revision is signed, so it keeps the names with which it was applied.
-OLD_KEYS = f"""
-firewall = {{ ports = ( {{ port = 9100; from = ["{CLIENT}"]; }} ); }};
-acme = {{ directory = "DIRECTORY"; agree_tos = true; email = "ops@example.org"; challenge = "dns-01";
-         dns = {{ provider = "exec"; program = "/bin/false"; resolvers = ["{CLIENT}:8053"]; }}; }};
-"""
-WIKI = """{ name = "wiki"; mode = "http"; bind = 8001; auto_ban = { failures = 100; within = "7m"; };
-    routes = ( { host = "wiki.test"; auth = { users = "users"; }; respond = { body = "MARK"; }; } ); }, """
+PART = Template(f"""
+firewall = {{ ports = ( {{ port = 9100; $allow = ["{CLIENT}"]; }} ); }};
+acme = {{ directory = "$directory"; agree_tos = true; email = "ops@example.org"; challenge = "dns-01";
+         dns = {{ provider = "exec"; program = "/bin/false"; $nameservers = ["{CLIENT}:8053"]; }}; }};
+""")
+WIKI = Template("""{ name = "wiki"; mode = "http"; bind = 8001; auto_ban = { failures = 100; $per = "7m"; };
+    routes = ( { host = "wiki.test"; auth = { users = "users"; }; respond = { body = "$mark"; }; } ); }, """)
+NAMES = {name: name for name in ("per", "allow", "nameservers")}
+OLD_NAMES = {"per": "within", "allow": "from", "nameservers": "resolvers"}  # a signed revision keeps them for ever
+LAST_WITH_OLD_NAMES = "a55e7c7d"
 INTERNAL = f"""{{ name = "https"; mode = "http"; bind = 443; tls = {{ acme = true; }};
     routes = ( {{ host = {json.dumps(INTERNAL_HOSTS)}; backend = "app"; }} ); }}, """
 
@@ -137,14 +140,14 @@ def apply_revisions(node, facts):
     folder = node.folder / "site"
     folder.mkdir()
     (folder / "users").write_text(USER + "\n")
-    old_keys = OLD_KEYS.replace("DIRECTORY", "internal" if node.has("internal ca") else DIRECTORY)
-    if node.has("sources"):
-        (folder / "old-keys.conf").write_text(old_keys)
-        old_keys = '@include "old-keys.conf"\n'
-    for mark in "first", "second":
-        listeners = WIKI.replace("MARK", mark) + INTERNAL * node.has("internal ca")
-        sites = node.sites().replace("listeners = ( ", f"listeners = ( {listeners}")
-        (folder / "web.conf").write_text(sites + old_keys)
+    accepts_old_names = list(release.VERSIONS).index(node.commit) <= list(release.VERSIONS).index(LAST_WITH_OLD_NAMES)
+    for mark, names in ("first", NAMES), ("second", OLD_NAMES if accepts_old_names else NAMES):
+        part = PART.substitute(names, directory="internal" if node.has("internal ca") else DIRECTORY)
+        if node.has("sources"):
+            (folder / "part.conf").write_text(part)
+            part = '@include "part.conf"\n'
+        listeners = WIKI.substitute(names, mark=mark) + INTERNAL * node.has("internal ca")
+        (folder / "web.conf").write_text(node.sites().replace("listeners = ( ", f"listeners = ( {listeners}") + part)
         node.ctl("apply", "--force", "web", "site/web.conf")
         until(lambda: {row["state"] for row in node.show("shared")["shared"][0]["nodes"]} == {"current"}, "the nodes")
     assert node.get("wiki.test", port=8001, headers=LOGIN).text == "second"

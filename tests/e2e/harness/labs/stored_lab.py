@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import json
+import os
 import socket
 import ssl
 import subprocess
@@ -107,6 +108,9 @@ class StoredNode(Node):
 class Single(StoredNode):
     """A node without a cluster."""
 
+    def has_anycast(self):
+        return self.has("anycast") and os.access("/dev/net/tun", os.W_OK)
+
     def settings(self):
         routes = [f'{{ host = ["{name}.test"]; backend = "{name}"; }}' for name in ("app", "sticky")]
         backends = [backend("app", 81, 82), backend("sticky", 81, 82, more='sticky = { cookie = "sid"; };'),
@@ -117,7 +121,7 @@ class Single(StoredNode):
                           f'ca = "{self.town.folder}/ca/server.pem"; challenge = "http-01"; }};')
             listeners.append(f'{{ name = "https"; mode = "http"; bind = ["*:443"]; tls = {{ acme = true; }}; '
                              f'routes = ( {{ host = {json.dumps(ACME_HOSTS)}; backend = "app"; }} ); }}')
-        if self.has("anycast"):
+        if self.has_anycast():
             groups.append('anycast = { addresses = ["192.0.2.1"]; local_as = 65001; stop_delay = 0; '
                           'neighbors = ( { address = "10.10.10.1"; as = 65000; } ); };')
         if self.has("dns"):

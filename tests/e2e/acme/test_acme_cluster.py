@@ -660,7 +660,7 @@ class Peer(Stranger):
 
     def offer(self, blob):
         cert = json.loads(blob)
-        manifest = json.dumps({"account": "0" * 32, "challenges": [], "serving": [], "certificates": [
+        manifest = json.dumps({"account": "0" * 32, "challenges": [], "serving": [], "roots": [], "certificates": [
             {"id": cert["certificate"], "hash": digest(blob).hex(), "issued_ms": cert["issued_ms"]}]}).encode()
         self.blobs |= {digest(blob): blob, digest(manifest): manifest}
         self.publish(RECORD, self.seal(0, ANNOUNCE, digest(manifest)))

@@ -1,12 +1,12 @@
 #include "control/cluster/faults.h"
 
+#include "base/build.h"
 #include "base/wire.h"
 #include "control/cluster/internal.h"
 #include "control/core/problems/problems.h"
 #include "gossip/symptoms.h"
 #include "net/local_addr.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 enum { UNREACHED_REPORT_S = 6 }; /* a member retries its connection every 5 s at most */
@@ -120,31 +120,6 @@ static void report_advertised(const struct cluster *cl, struct problems *list)
 
 /* --- releases --- */
 
-#define OLDEST_SUPPORTED "0.7.0"
-
-/* Returns a number that orders the releases, or -1 if the text is no version. */
-static int64_t release_number(const char *version)
-{
-	int64_t number = 0;
-
-	for (int i = 0; i < 3; i++) {
-		size_t digits = strspn(version, "0123456789");
-
-		if (digits == 0 || digits > 6 || (i < 2 && version[digits] != '.'))
-			return -1;
-		number = number * 1000000 + strtol(version, NULL, 10);
-		version += digits + 1;
-	}
-	return number;
-}
-
-bool cluster_version_is_too_old(const char *version)
-{
-	int64_t number = release_number(version);
-
-	return number >= 0 && number < release_number(OLDEST_SUPPORTED);
-}
-
 PROBLEM_KIND(member_too_old, PROBLEM_CRITICAL,
 	"A member runs a release that is [too old](troubleshooting.md#cluster-warnings).",
 	"Upgrade that member.");
@@ -156,12 +131,12 @@ static void report_old_members(struct cluster *cl, struct problems *list)
 	for (size_t i = 1; i < cluster_members(cl); i++) {
 		const struct cluster_member *m = cluster_member_at(cl, i);
 
-		if (cluster_is_live(m) && cluster_version_is_too_old(m->version))
+		if (cluster_is_live(m) && build_is_too_old(m->version))
 			problems_add(list, &problem_member_too_old, m->name,
 				"runs %.*s, but this release works only with %s or later: "
 				"upgrade %s",
 				(int)strspn(m->version, "0123456789."), m->version,
-				OLDEST_SUPPORTED, m->name);
+				BUILD_OLDEST_PARTNER, m->name);
 	}
 }
 

@@ -3,7 +3,6 @@
 #ifndef CONTROL_CLUSTER_FAULTS_H
 #define CONTROL_CLUSTER_FAULTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct cluster;
@@ -12,10 +11,6 @@ struct problems;
 /* Sets the voters that this node counts: their number, and a digest of their identities. A node that
  * takes no part in a quorum has none. `unseen` is the address of a voter that was never seen, or "". */
 void cluster_set_voters(struct cluster *cl, unsigned n, uint64_t digest, const char *unseen);
-
-/* Tests whether a member's version, such as "0.6.0+g1a2b3c4d", is that of a release before the oldest
- * supported one. Returns false if the text does not start with three numbers. */
-bool cluster_version_is_too_old(const char *version);
 
 /* Adds the current faults to `list`. */
 void cluster_report_faults(struct cluster *cl, struct problems *list);

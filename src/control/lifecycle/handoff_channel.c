@@ -18,8 +18,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define OLDEST_PREDECESSOR "0.7.0"
-
 bool handoff_channel_open(struct handoff_channel *t)
 {
 	const char *text = getenv(HANDOFF_ENV);
@@ -207,7 +205,7 @@ static bool is_supported(const struct handoff_channel *t)
 	bool has_counter;
 
 	if (t->version[0])
-		return strverscmp(t->version, OLDEST_PREDECESSOR) >= 0;
+		return !build_is_too_old(t->version);
 	state = t->state ? json_loads(t->state, 0, NULL) : NULL;
 	has_counter = json_object_get(json_object_get(state, "ended"), "keeper_busy") != NULL;
 	json_decref(state);
@@ -236,7 +234,7 @@ bool handoff_channel_receive(
 	if (is_supported(t))
 		return true;
 	snprintf(why, why_size,
-		"The running aegislb is older than " OLDEST_PREDECESSOR " " REPLY_NEEDS_RESTART);
+		"The running aegislb is older than " BUILD_OLDEST_PARTNER " " REPLY_NEEDS_RESTART);
 	return false;
 }
 

@@ -27,7 +27,7 @@ def start_with(lab, *files, released=()):
     for i, (node, entries) in enumerate(zip(lab.nodes, files)):
         node.changes["routes"] = routes(*entries).replace("USERS", str(lab.town.folder / "users"))
         if i in released:
-            node.program = str(release.built_tree(release.LATEST) / "aegislb")
+            node.program = str(release.built_tree() / "aegislb")
     return lab.start()
 
 

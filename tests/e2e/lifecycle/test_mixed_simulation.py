@@ -85,7 +85,7 @@ def simulator(tmp_path_factory):
     functions = re.findall(PROTOTYPE, headers)
     (folder / "dispatch.c").write_text(DISPATCH + "".join(wrapper(*f, f[1] in names) for f in functions))
     wrapped = ["gossip_new", "elect_new", *(name for _, name, _ in functions)]
-    compile_with(SOURCE, ["gossip", "elect", "hostmatch", "base"], folder / "sim", "-DSIM_MIXED",
+    compile_with(SOURCE, ["gossip", "elect", "hostmatch", "base"], folder / "sim",
                  *SOURCE.glob("tests/sim/*.c"), folder / "dispatch.c", old,
                  *(f"-Wl,--wrap={name}" for name in wrapped), "-lsodium")
     return folder / "sim"

@@ -8,6 +8,21 @@
 #include <string.h>
 #include <strings.h>
 
+/* Tests whether `discovery` names this listener. `any` is any setting of the file. */
+static bool is_entrypoint(const config_setting_t *any, const char *name)
+{
+	const config_setting_t *all = config_lookup(any->config, "discovery.docker.entrypoint");
+	int n = !all ? 0 : config_setting_is_scalar(all) ? 1 : config_setting_length(all);
+
+	for (int i = 0; i < n; i++) {
+		const char *text = config_setting_get_string(config_element(all, (size_t)i));
+
+		if (text && (text_eq(text, name) || text_eq(text, sites_listener_alias(name))))
+			return true;
+	}
+	return false;
+}
+
 static config_setting_t *find_listener(
 	struct config_reader *r, const config_setting_t *root, const char *name)
 {
@@ -72,7 +87,7 @@ static bool needs_https(struct config_reader *r, const config_setting_t *sites)
 			return true;
 		has_plain = true;
 	}
-	if (find_listener(r, root, SITES_LISTENER) || sites_is_entrypoint(root, SITES_LISTENER))
+	if (find_listener(r, root, SITES_LISTENER) || is_entrypoint(root, SITES_LISTENER))
 		return true;
 	if (!config_member(root, "discovery"))
 		return !has_plain;
@@ -121,7 +136,7 @@ static void expand_http(struct config_reader *r, config_setting_t *sites, config
 	/* The hosts of containers are not known yet. */
 	if (https && has_routes)
 		config_add_fallback(r, https, http,
-			sites_is_entrypoint(config_setting_parent(sites), SITES_LISTENER));
+			is_entrypoint(config_setting_parent(sites), SITES_LISTENER));
 }
 
 void config_expand_sites(struct config_reader *r, config_setting_t *sites)
@@ -150,20 +165,6 @@ bool sites_listener_is_plain(struct config_reader *r, const config_setting_t *li
 {
 	return strcasecmp(tree_first(r, config_member(listener, "mode")), "http") == 0 &&
 	       !config_member(listener, "tls");
-}
-
-bool sites_is_entrypoint(const config_setting_t *any, const char *name)
-{
-	const config_setting_t *all = config_lookup(any->config, "discovery.docker.entrypoint");
-	int n = !all ? 0 : config_setting_is_scalar(all) ? 1 : config_setting_length(all);
-
-	for (int i = 0; i < n; i++) {
-		const char *text = config_setting_get_string(config_element(all, (size_t)i));
-
-		if (text && (text_eq(text, name) || text_eq(text, sites_listener_alias(name))))
-			return true;
-	}
-	return false;
 }
 
 bool config_is_site(struct config_reader *r, const config_setting_t *route)

@@ -22,16 +22,13 @@ static inline const char *sites_listener_alias(const char *name)
 /* `sites` must be a list. */
 void config_expand_sites(struct config_reader *r, config_setting_t *sites);
 
-/* These three look at the parsed tree, before it is read. */
+/* These two look at the parsed tree, before it is read. */
 
 /* Returns a host of a site or route, or NULL past the end. */
 config_setting_t *sites_host_at(const config_setting_t *route, unsigned i);
 
 /* Tests for mode = "http" without `tls`. */
 bool sites_listener_is_plain(struct config_reader *r, const config_setting_t *listener);
-
-/* Tests whether `discovery` names this listener. `any` is any setting of the file. */
-bool sites_is_entrypoint(const config_setting_t *any, const char *name);
 
 /* Tests whether a route was written as an entry of `sites`. */
 bool config_is_site(struct config_reader *r, const config_setting_t *route);

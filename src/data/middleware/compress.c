@@ -82,7 +82,9 @@ static void confirm_etag(const struct compression *c, struct http_response *resp
 			http_buffer_held(c->held_tags), http_part(response->head, f->value));
 		if (form == ETAG_MARKED)
 			mark_etag(response, f);
-		else if (form == ETAG_WEAKENED) /* as from release 0.6.0 */
+		else if (
+			form ==
+			ETAG_WEAKENED) /* the form of a long tag, and of tags that caches still hold */
 			http_edits_rewrite(&response->edits, f, name, span_str("W/"));
 	}
 }

@@ -53,7 +53,10 @@ static const struct mtls_policy *policy_of(const struct own_request *own)
 				 : NULL;
 }
 
-struct span protection_of(const struct own_request *own, uint8_t buf[PROTECTION_BYTES_MAX])
+enum { PROTECTION_BYTES_MAX = 2 * GUARDS_BYTES_MAX };
+
+/* Returns the guards of the request's host, followed by those of its route. */
+static struct span protection_of(const struct own_request *own, uint8_t buf[PROTECTION_BYTES_MAX])
 {
 	struct guards_users users = protection_users(own->snapshot);
 	size_t n = guards_of_host(own->listener, policy_of(own), &users, buf).n;

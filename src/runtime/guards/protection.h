@@ -13,12 +13,6 @@ struct own_request {
 	struct match_input *in;
 };
 
-/* Encodes all guards of a request as one list, which may be sent to another node. Pass it to
- * protection_lacks() as `of_route`, after checking that its size is a multiple of
- * ANNOUNCED_GUARD_BYTES. Of own->in, only the host is used. */
-enum { PROTECTION_BYTES_MAX = 2 * GUARDS_BYTES_MAX };
-struct span protection_of(const struct own_request *own, uint8_t buf[PROTECTION_BYTES_MAX]);
-
 /* Tests whether a member's listener has all guards that this node has for the request, with equal
  * settings. If conditions leave several routes possible, each must have those guards. Fails if one of
  * the two nodes requires a client certificate. */

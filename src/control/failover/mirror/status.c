@@ -152,8 +152,8 @@ static void report_peers(const struct mirror *m, struct problems *list)
 			continue;
 		if (mirror_offer_of(m, peer->id) == MIRROR_OFFER_NONE)
 			problems_add(list, &p, peer->name,
-				"cannot take over mirrored connections (%u now): it runs an older "
-				"release, has no listener with `mirror`, or lacks the packet path; "
+				"cannot take over mirrored connections (%u now): it has no "
+				"listener with `mirror`, or lacks the packet path; "
 				"see its `show problems`",
 				n.owned);
 		else if (peer->id == n.refused_by && n.refusal != MIRROR_REFUSAL_NONE)

@@ -1,8 +1,8 @@
 #include "config/routing/stars.h"
 
-#include "config/middleware/settings.h"
 #include "config/reader/index.h"
 #include "config/reader/keys.h"
+#include "config/routing/check.h"
 #include "config/routing/star_warnings.h"
 #include "config/schema/hosts.h"
 #include "config/schema/listener.h"
@@ -31,7 +31,7 @@ static void remove_star(
 	const char *plain = key && config_without_star(r->scratch, config_setting_get_string(key))
 				    ? config_without_star(r->arena, route->path)
 				    : NULL;
-	bool has_rule = route->middleware && route->middleware->protects;
+	bool has_rule = config_route_is_protected(route);
 
 	config_warn_other_stars(r, s, plain != NULL);
 	if (!plain)

@@ -98,11 +98,12 @@ def test_a_route_takes_effect_as_written(lab, sites, request_):
     (["SITE APP VPN", 'SITE API max_body = "1M"; ' + API], "allow list", 403),
     (['SITE APP deny = "198.51.100.0/24";', "SITE API " + API], "deny list", 403),
     (['SITE BLOCK path = "/api/x";', "SITE API priority = 1; " + API], "block", 403),
+    (['SITE BLOCK path = "/api/x/*";', "SITE API priority = 1; " + API], "block", 403),
     ([WILDCARD + "APP PASSWORD", "SITE API " + API], "login", 401),
     (["SITE APP PASSWORD", WILDCARD + "API priority = 1; " + API], "login", 401),
     (['SITE APP PASSWORD match = { method = "GET"; };', "SITE API " + API], "login", 401),
     ([WILDCARD + "APP PASSWORD", 'SITE APP path = "/*";'], "login", 401),
-], ids=["login", "allow", "deny", "block", "wildcard", "from_wildcard", "condition", "whole_host"])
+], ids=["login", "allow", "deny", "block", "starred_block", "wildcard", "from_wildcard", "condition", "whole_host"])
 def test_a_route_that_would_get_past_a_rule_is_left_out(lab, sites, rule, status):
     assert lab.load(*sites) == []
     text = left_out(lab)[4]

@@ -209,14 +209,6 @@ static inline bool config_route_is_status_page(const struct config_route *r)
 	return r->action == ACTION_STATUS;
 }
 
-/* Tests whether both routes lead to servers, or else have the same action. */
-static inline bool config_route_acts_like(
-	const struct config_route *a, const struct config_route *b)
-{
-	return a->action == b->action ||
-	       (config_route_has_backends(a) && config_route_has_backends(b));
-}
-
 static inline bool config_route_refuses(const struct config_route *r)
 {
 	return config_route_is_fixed(r) && r->respond.status >= 400;

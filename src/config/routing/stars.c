@@ -6,6 +6,7 @@
 #include "config/routing/star_warnings.h"
 #include "config/schema/hosts.h"
 #include "config/schema/listener.h"
+#include "config/sites/entries.h"
 
 #include <string.h>
 
@@ -79,7 +80,8 @@ static void avoid_twin(struct config_reader *r, const config_setting_t *s,
 
 	if (!twin)
 		return;
-	route->path = arena_printf(r->arena, "%s/", route->path);
+	if (!text_ends(route->path, "/"))
+		route->path = arena_printf(r->arena, "%s/", route->path);
 	if (find_twin(taken, route))
 		config_leave_out(r->arena, route);
 	config_warning(r, key,
@@ -89,12 +91,25 @@ static void avoid_twin(struct config_reader *r, const config_setting_t *s,
 					     : "only takes the requests below that path");
 }
 
+/* An entry that would leave its site by losing the slash and the star takes the site's path. */
+static void stay_within(const struct config_route *site, struct config_route *entry)
+{
+	const char *rest;
+
+	if (site_is_within(entry, site) || !text_starts(site->path, entry->path))
+		return;
+	rest = site->path + strlen(entry->path);
+	if (text_eq(rest, "/") || text_eq(rest, "/*"))
+		entry->path = site->path;
+	if (site->star == STAR_LEFT_OUT)
+		entry->star = STAR_LEFT_OUT;
+}
+
 void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
 	struct config_route *routes, size_t n)
 {
 	struct config_index taken = {.arena = r->scratch};
 	const struct config_route *site = routes;
-	const char *site_plain = NULL;
 	bool has_stars = false;
 
 	for (size_t i = 0; i < n; i++) {
@@ -108,18 +123,11 @@ void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
 		const config_setting_t *s = config_element(list, i);
 		struct config_route *route = &routes[i];
 
-		if (!config_site_of(s)) {
+		if (!config_site_of(s))
 			site = route;
-			site_plain = route->star != STAR_NONE ? route->path : NULL;
-		}
 		if (route->star == STAR_NONE)
 			continue;
-		/* An entry with the path of its site must stay within that site. */
-		if (route != site && text_eq(route->path, site_plain)) {
-			route->path = site->path;
-			if (site->star == STAR_LEFT_OUT)
-				route->star = STAR_LEFT_OUT;
-		}
+		stay_within(site, route);
 		if (route->star != STAR_LEFT_OUT)
 			avoid_twin(r, s, &taken, route);
 		take_path(&taken, route);

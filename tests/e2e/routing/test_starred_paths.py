@@ -219,6 +219,23 @@ def test_beside_the_same_path_without_a_star_it_covers_what_is_below(lab, sites,
     assert "merge the two" in warning and lab.statuses("/ /admin /admin/x") == statuses
 
 
+@pytest.mark.parametrize("outer, entry, statuses", [
+    ('path = "/admin/";', "PASSWORD", [404, 200]),
+    ('path = "/admin/";', 'PASSWORD match = { method = "GET"; };', [404, 401]),
+    ('path_prefix = "/admin/";', "PASSWORD", [404, 401]),
+    ('path_prefix = "/admin/*";', "PASSWORD", [404, 404]),
+    ('path = "/admin/%2A";', "PASSWORD", [404, 404]),
+], ids=["same_requests", "with_match", "prefix", "starred_prefix", "encoded_star"])
+def test_an_entry_stays_within_a_site_whose_path_has_the_slash(lab, outer, entry, statuses):
+    lab.load("SITE APP " + outer + paths(ADMIN + entry))
+    assert lab.statuses("/admin /admin/x") == statuses
+    assert ("is left out; merge the two" in lab.run("-c").stderr) == (200 in statuses)
+
+
+def test_an_entry_outside_its_site_is_an_error(lab):
+    assert "outside the site's path" in lab.check('SITE APP path = "/admin/x";' + paths(ADMIN + "PASSWORD")).stderr
+
+
 def test_a_star_in_another_letter_case_still_loads(lab):
     lab.load("SITE APP" + paths(ADMIN + "PASSWORD", 'path = "/Admin";'))
     assert "differs only in letter case" in lab.run("-c").stderr and lab.statuses("/admin/x") == [401]

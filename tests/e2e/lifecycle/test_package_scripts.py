@@ -42,20 +42,21 @@ FAILED_UPGRADE = """
 aegisctl() { case $* in *upgrade) echo "aegisctl: $WHY" >&2; return 1 ;; *) [ "$BY" = command ] ;; esac; }
 journalctl() { echo "aegislb: $WHY"; }
 systemctl() { if [ "$1" = show ]; then cat pid; fi; }
-aegislb() { [ "$SETTING" = valid ]; }
 kill() { :; }
 sleep() { :; }
 """
 
 
-def fail_upgrade(folder, why, by="command", setting="valid", pid="7", restart="echo 8 >pid"):
+def fail_upgrade(folder, why, by="command", check="exit 0", pid="7", restart="echo 8 >pid"):
     """Returns the output of postinst, and whether it tried a restart."""
     for name in ("cat", "date", "grep", "seq"):
         (folder / name).symlink_to(shutil.which(name))
-    (folder / "deb-systemd-invoke").write_text(f'#!/bin/sh\nif [ "$1" = restart ]; then : >tried; {restart}; fi\n')
-    (folder / "deb-systemd-invoke").chmod(0o755)
+    for name, script in (("deb-systemd-invoke", f'if [ "$1" = restart ]; then : >tried; {restart}; fi'),
+                         ("systemd-run", check)):
+        (folder / name).write_text(f"#!/bin/sh\n{script}\n")
+        (folder / name).chmod(0o755)
     (folder / "pid").write_text(pid + "\n")
-    (folder / "default").write_text(f"SETTING={setting}\n")
+    (folder / "default").write_text("NAME=My Site\n")  # valid for systemd, but not for a shell
     text = (DEBIAN / "postinst").read_text().replace("/run/systemd/system", str(folder))
     text = text.replace("/etc/default/aegislb", str(folder / "default"))
     result = subprocess.run(["/bin/sh", "-c", FAILED_UPGRADE + text, "postinst", "configure", "0.6.0"], cwd=folder,
@@ -79,7 +80,7 @@ def test_no_other_failed_upgrade_restarts_the_daemon(tmp_path, why, by):
 
 
 @pytest.mark.parametrize("situation, tries, message", [
-    ({"setting": "invalid"}, False, 'because "aegislb -c" fails'),
+    ({"check": "exit 1"}, False, 'because "aegislb -c" fails'),
     ({"pid": "0"}, False, "because systemd did not start it"),
     ({"restart": "exit 0"}, True, "failed or is not allowed"),
     ({"restart": "exit 1"}, True, "failed or is not allowed"),

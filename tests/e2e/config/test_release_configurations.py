@@ -32,6 +32,8 @@ def warned_keys(result):
 def test_explain_prints_the_same(source, part, tmp_path):
     tree, samples, compared = release.built_tree(), examples.sample_files(tmp_path), 0
     texts = SOURCES[source](tree)[part::PARTS[source]]
+    if source == "corpus":  # some seeds have an undocumented key, which NEWS says to rename
+        texts = [[text.replace(" within =", " per =")] for text, in texts]
     with tempfile.TemporaryDirectory() as root:  # tmp_path can be too long for a socket
         for file in examples.loadable(tree / "aegislb", texts, Path(root), samples):
             text = file.read_text(errors="replace")

@@ -105,11 +105,29 @@ static void stay_within(const struct config_route *site, struct config_route *en
 		entry->star = STAR_LEFT_OUT;
 }
 
+/* Lets the rule of an entry apply whose path, with a final slash, is that of its site. The site becomes a prefix,
+ * which matches the same requests but ranks below the entry. Returns whether it did. */
+static bool outrank_site(struct arena *a, const struct config_index *taken,
+	struct config_route *site, const struct config_route *entry)
+{
+	struct config_route prefix = *site;
+
+	prefix.all_endings = true;
+	if (entry->star != STAR_APPLIES || entry->exact || !text_ends(entry->path, "/") ||
+		find_twin(taken, entry) != site)
+		return false;
+	prefix.selector = arena_printf(a, "*%s", site->match ? site->selector : "");
+	if (find_twin(taken, &prefix))
+		return false;
+	*site = prefix;
+	return true;
+}
+
 void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
 	struct config_route *routes, size_t n)
 {
 	struct config_index taken = {.arena = r->scratch};
-	const struct config_route *site = routes;
+	struct config_route *site = routes;
 	bool has_stars = false;
 
 	for (size_t i = 0; i < n; i++) {
@@ -128,7 +146,7 @@ void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
 		if (route->star == STAR_NONE)
 			continue;
 		stay_within(site, route);
-		if (route->star != STAR_LEFT_OUT)
+		if (route->star != STAR_LEFT_OUT && !outrank_site(r->arena, &taken, site, route))
 			avoid_twin(r, s, &taken, route);
 		take_path(&taken, route);
 	}

@@ -220,16 +220,23 @@ def test_beside_the_same_path_without_a_star_it_covers_what_is_below(lab, sites,
 
 
 @pytest.mark.parametrize("outer, entry, statuses", [
-    ('path = "/admin/";', "PASSWORD", [404, 200]),
+    ('path = "/admin/";', "PASSWORD", [404, 401]),
+    ('path = "/admin/"; match = { method = "GET"; };', "PASSWORD", [404, 401]),
+    ('path = "/admin/";', 'max_body = "1M";', [404, 200]),
     ('path = "/admin/";', 'PASSWORD match = { method = "GET"; };', [404, 401]),
     ('path_prefix = "/admin/";', "PASSWORD", [404, 401]),
     ('path_prefix = "/admin/*";', "PASSWORD", [404, 404]),
     ('path = "/admin/%2A";', "PASSWORD", [404, 404]),
-], ids=["same_requests", "with_match", "prefix", "starred_prefix", "encoded_star"])
+], ids=["same_requests", "site_with_match", "no_rule", "with_match", "prefix", "starred_prefix", "encoded_star"])
 def test_an_entry_stays_within_a_site_whose_path_has_the_slash(lab, outer, entry, statuses):
     lab.load("SITE APP " + outer + paths(ADMIN + entry))
     assert lab.statuses("/admin /admin/x") == statuses
     assert ("is left out; merge the two" in lab.run("-c").stderr) == (200 in statuses)
+
+
+def test_a_site_with_the_slash_still_loads_beside_the_same_prefix(lab):
+    lab.load('SITE APP path = "/admin/";' + paths(ADMIN + "PASSWORD"), 'SITE API path_prefix = "/admin/";')
+    assert "is left out; merge the two" in lab.run("-c").stderr
 
 
 def test_an_entry_outside_its_site_is_an_error(lab):

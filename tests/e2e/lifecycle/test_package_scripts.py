@@ -52,7 +52,7 @@ def fail_upgrade(folder, why, by="command", check="exit 0", pid="7", restart="ec
     for name in ("cat", "date", "grep", "seq"):
         (folder / name).symlink_to(shutil.which(name))
     for name, script in (("deb-systemd-invoke", f'if [ "$1" = restart ]; then : >tried; {restart}; fi'),
-                         ("systemd-run", check)):
+                         ("systemd-run", f'echo "$@" | grep -q "EnvironmentFile=-$PWD/default aegislb -c" && {check}')):
         (folder / name).write_text(f"#!/bin/sh\n{script}\n")
         (folder / name).chmod(0o755)
     (folder / "pid").write_text(pid + "\n")

@@ -10,8 +10,11 @@
  * that is only a little slower stays in service. */
 enum { OUTLIER_LATE_MS = 500, OUTLIER_OVERDUE_MS = 1000 };
 
-/* So many of the Hosts that a backend has served are remembered for test requests. */
-enum { OUTLIER_HOSTS = 4 };
+/* So many of a backend's hosts are told apart. */
+enum { OUTLIER_HOSTS = 8 };
+
+/* So many clients that give up are more than one impatient visitor. */
+enum { OUTLIER_CLIENTS = 3 };
 
 enum outlier_count {
 	/* These are part of the cluster protocol, in this order. */
@@ -30,7 +33,8 @@ enum outlier_count {
 	OUTLIER_UPLOADING,  /* gauge: slow uploads that make progress */
 	OUTLIER_BYTES,	    /* sent to clients */
 	OUTLIER_GOOD_BYTES, /* those of responses without a 5xx status */
-	OUTLIER_COUNTS
+	OUTLIER_BY_HOST,    /* served and failed requests, by host id modulo OUTLIER_HOSTS */
+	OUTLIER_COUNTS = OUTLIER_BY_HOST + OUTLIER_HOSTS
 };
 
 /* Tests for an error response. Any client can get 501 or 505 with an unknown method or version. */

@@ -86,7 +86,8 @@ static void consider_ejection(struct outlier_group *g, struct outlier_server *s)
 	while (symptom < OUTLIER_SYMPTOMS && !outlier_run_is_conclusive(&s->runs[symptom], symptom))
 		symptom++;
 	if ((!s->is_confirmed && symptom == OUTLIER_SYMPTOMS) ||
-		(!mono_reached(g->now, g->paused_until) && !must_stay_out(g, s)))
+		(!mono_reached(g->now, g->paused_until) && !must_stay_out(g, s) &&
+			(g->was_confirmed || !s->is_confirmed)))
 		return;
 	step_within(g, OUTLIER_STEP_MS);
 	if (!outlier_may_spare(g, s))
@@ -107,15 +108,21 @@ static void consider_ejection(struct outlier_group *g, struct outlier_server *s)
 	outlier_announce(g, s, "is ejected", s->status.evidence);
 }
 
-void outlier_resume(struct outlier_server *s, bool is_confirmed, struct mono now)
+void outlier_resume(
+	const struct outlier_group *g, struct outlier_server *s, bool is_confirmed, struct mono now)
 {
 	s->status.state = OUTLIER_EJECTED;
-	s->is_confirmed = is_confirmed || s->status.serves_nobody;
+	s->is_confirmed = is_confirmed || outlier_any_leave(&s->status.leavers);
+	s->confirmed_at = now;
+	s->root = g->page;
+	s->root.path[0] = '\0';
 	s->ejection = (struct outlier_ejection){
 		.resumed_at = now, .hold_until = mono_add_ms(now, HOLD_MS), .fault.bad = 1};
 	s->ejection.shows_recovery = s->is_confirmed || s->status.cause != OUTLIER_ERRORS;
-	if (s->status.serves_nobody)
+	if (outlier_any_leave(&s->status.leavers)) {
 		s->dead_since = now;
+		s->has_working_host = !s->status.leavers.all;
+	}
 	if (s->is_confirmed && s->status.cause != OUTLIER_ERRORS)
 		s->silence =
 			(struct outlier_wait){.since = now, .active_at = now, .has_lost = true};
@@ -126,7 +133,8 @@ void outlier_resume(struct outlier_server *s, bool is_confirmed, struct mono now
 static void restore(struct outlier_group *g, struct outlier_server *s, const char *why)
 {
 	s->status.state = OUTLIER_IN_SERVICE;
-	s->status.serves_nobody = s->status.seems_repaired = false;
+	s->status.leavers = (struct outlier_leavers){0};
+	s->status.seems_repaired = false;
 	s->status.share = 0;
 	s->status.evidence[0] = '\0';
 	s->returned_at = g->now;
@@ -176,6 +184,7 @@ static const char *why_undo(struct outlier_group *g, const struct outlier_server
 		return NULL;
 	/* Without a pause, overloaded servers would pass their backlog back and forth. */
 	g->paused_until = mono_add_ms(g->now, PAUSE_MS);
+	g->was_confirmed = s->is_confirmed;
 	return "its siblings do no better";
 }
 
@@ -189,21 +198,23 @@ static void watch_siblings(struct outlier_group *g, struct outlier_server *s)
 	outlier_add_siblings(g, s, siblings);
 }
 
-/* This is the only place that lets bound clients move. */
-static void update_bound_clients(struct outlier_group *g, struct outlier_server *s)
+static void update_leavers(struct outlier_group *g, struct outlier_server *s)
 {
-	bool serves_nobody = s->dead_since.us != 0 && s->is_confirmed &&
-			     (s->status.serves_nobody || s->has_refuge);
-	bool is_new = serves_nobody && !s->status.serves_nobody;
+	const struct outlier_leavers was = s->status.leavers, is = outlier_find_leavers(g, s);
 	uint64_t refuge = s->has_refuge ? g->partner_id : s->status.refuge;
+	char event[OUTLIER_HOST_SIZE + 64];
 
 	s->ejection.was_dead |= s->dead_since.us != 0;
-	if (serves_nobody == s->status.serves_nobody &&
-		(!serves_nobody || refuge == s->status.refuge))
+	if (is.all == was.all && memcmp(is.hosts, was.hosts, sizeof(is.hosts)) == 0 &&
+		(!outlier_any_leave(&is) || refuge == s->status.refuge))
 		return;
-	s->status.serves_nobody = serves_nobody;
+	s->status.leavers = is;
 	s->status.refuge = refuge;
-	g->hooks->changed(g, s, is_new ? "serves nobody: pinned clients move too" : NULL);
+	snprintf(event, sizeof(event), "fails its visitors%s%s: they move to another server",
+		is.all ? "" : " at ", is.all ? "" : g->page.host);
+	g->hooks->changed(g, s,
+		is.all > was.all || outlier_any_leave(&is) > outlier_any_leave(&was) ? event
+										     : NULL);
 }
 
 /* --- the trial --- */
@@ -270,7 +281,7 @@ static void continue_ejection(struct outlier_group *g, struct outlier_server *s)
 	} else if (mono_reached(g->now, s->ejection.hold_until) && !s->is_confirmed &&
 		   !is_silent(g, s)) {
 		memset(s->ejection.trial, 0, sizeof(s->ejection.trial));
-		s->status.serves_nobody = false;
+		s->status.leavers = (struct outlier_leavers){0};
 		begin_stage(g, s, FIRST_SHARE);
 	}
 }
@@ -285,7 +296,7 @@ void outlier_ejection_step(struct outlier_group *g, struct outlier_server *s)
 		return;
 	s->ejection.shows_recovery |= s->is_confirmed || (s->status.cause != OUTLIER_ERRORS &&
 								 s->added[OUTLIER_SERVED_LATE] > 0);
-	update_bound_clients(g, s);
+	update_leavers(g, s);
 	update_seems_repaired(g, s);
 	step_within(g, CLOSE_WATCH_MS);
 }

@@ -4,8 +4,8 @@
 
 #include "outlier/outlier.h"
 
-/* A server serves nobody after this long. The manual guarantees both times. */
-enum { ERRORS_MS = 15000, SILENCE_MS = 60000 };
+/* Bound clients leave after these times, which the manual guarantees. */
+enum { ERRORS_MS = 5000, MAINTENANCE_MS = 15000, STALL_MS = 20000, SILENCE_MS = 60000 };
 
 enum {
 	FACTOR = 4,	    /* an outlier does this many times worse than its siblings */
@@ -14,6 +14,10 @@ enum {
 	TESTS = 3,	    /* nor are so many failed tests */
 	WATCH_MS = 250,	    /* between steps while only time has to pass */
 	CLOSE_WATCH_MS = 100,
+	RETEST_MS = 4000,
+	IGNORED_MS = 2000, /* the wait of a test request that confirms a silence */
+	HUNG_MS = 5000,	   /* and of one that allows bound clients to leave */
+	FORGET_MS = 60000, /* after the last bad request */
 };
 
 static inline uint64_t ms_since(const struct outlier_group *g, struct mono t)
@@ -67,20 +71,43 @@ static inline bool has_bound_clients(const struct outlier_group *g)
 	return g->binds || (g->has_partner && !g->spreads);
 }
 
+static inline bool has_served_in_series(const struct outlier_server *s)
+{
+	return mono_reached(s->served_at, s->series_since);
+}
+
 /* A server that is merely slow or blocked still counts as working. */
 static inline bool is_working(const struct outlier_server *s)
 {
-	return is_in_service(s) && !s->is_confirmed && s->tests_failed < TESTS &&
-	       s->dead_since.us == 0;
+	return is_in_service(s) && !s->is_confirmed && s->dead_since.us == 0 &&
+	       (s->tests_failed < TESTS || has_served_in_series(s));
+}
+
+/* Prompt responses do not end a stall, because they may be static files. Late ones do. */
+static inline bool is_stalled(const struct outlier_server *s)
+{
+	return s->stall.wait.abandoned > s->stall.wait.answered;
+}
+
+static inline const struct outlier_wait *wait_of(const struct outlier_server *s)
+{
+	return is_stalled(s) ? &s->stall.wait : &s->silence;
+}
+
+static inline bool is_root(const struct outlier_page *p)
+{
+	return p->path[0] == '\0';
+}
+
+static inline uint32_t id_of(const struct outlier_page *p)
+{
+	return outlier_page_id(span_str(p->host), span_str(p->path), p->is_secure);
 }
 
 /* --- traffic.c: what clients have seen --- */
 
 /* Adds the requests since the last step to each server's record. */
 void outlier_traffic_update(struct outlier_group *g);
-
-/* Ends a server's failures and its silence, after a good response. */
-void outlier_note_success(struct outlier_server *s);
 
 /* Adds this step's requests of a server's siblings in service to `sum`: the local ones, or else the
  * partner's. */
@@ -107,14 +134,53 @@ static inline bool is_worse(struct outlier_sample own, struct outlier_sample sib
 /* Tests whether a run is long enough for an ejection. */
 bool outlier_run_is_conclusive(const struct outlier_run *r, enum outlier_symptom symptom);
 
+/* --- pages.c: what to test --- */
+
+/* Returns the page for a server's next test. */
+const struct outlier_page *outlier_choose_page(
+	const struct outlier_group *g, const struct outlier_server *s);
+
+/* Adds this step's requests to the server's suspect. */
+void outlier_pages_step(const struct outlier_group *g, struct outlier_server *s);
+
+/* Tests whether enough of the server's visitors ask for g->page to move them for its sake. */
+bool outlier_page_matters(const struct outlier_group *g, const struct outlier_server *s);
+
+/* Leaves g->page alone for a while. */
+void outlier_clear_page(const struct outlier_group *g, struct outlier_server *s, struct mono now);
+
+static inline bool is_cleared(
+	const struct outlier_server *s, const struct outlier_page *p, struct mono now)
+{
+	return !mono_reached(now, s->cleared_until) && s->cleared_page == id_of(p);
+}
+
+/* Tests whether a sibling's status for g->page is what visitors need. */
+bool outlier_status_fits(const struct outlier_group *g, unsigned status);
+
+/* --- visitors.c: when bound clients leave --- */
+
+void outlier_note_giving_up(
+	struct outlier_server *s, const struct outlier_sighting *sighting, struct mono now);
+
+/* Sets `dead_since`, and tests the other hosts before that. */
+void outlier_visitors_step(struct outlier_group *g, struct outlier_server *s);
+
+/* Returns the bound clients that must leave a server now. */
+struct outlier_leavers outlier_find_leavers(
+	const struct outlier_group *g, const struct outlier_server *s);
+
 /* --- tests.c: test requests --- */
 
-/* Starts a test, unless one is running or has begun since `after`. */
+/* Returns for how long a silent or stalled server has had a test request. */
+uint64_t outlier_ignored_ms(const struct outlier_group *g, const struct outlier_server *s);
+
+/* Starts a test, unless one is running or one for g->page has begun since `after`. */
 void outlier_test_after(struct outlier_group *g, struct outlier_server *s, struct mono after);
 
 void outlier_choose_witness(struct outlier_group *g);
 
-/* Sends the test requests that are due, and sets `dead_since`, `is_confirmed` and `has_refuge`. */
+/* Sends the test requests that are due, and sets `is_confirmed` and `has_refuge`. */
 void outlier_tests_step(struct outlier_group *g, struct outlier_server *s);
 
 /* --- partner.c: other nodes --- */

@@ -5,11 +5,11 @@
 
 #include "base/wire.h"
 #include "outlier/counts.h"
+#include "outlier/page.h"
 
 enum {
 	OUTLIER_PATTERN_SIZE = 256,
-	OUTLIER_HOST_SIZE = 160,
-	OUTLIER_MESSAGE_MAX = 48 + OUTLIER_PATTERN_SIZE + OUTLIER_HOST_SIZE,
+	OUTLIER_MESSAGE_MAX = 48 + OUTLIER_PATTERN_SIZE + OUTLIER_HOST_SIZE + OUTLIER_PATH_SIZE,
 };
 
 /* The outcome of a test request. The numbers are part of the cluster protocol. */
@@ -26,12 +26,12 @@ struct outlier_query {
 	bool wants_test;
 	bool is_confirmed;   /* the lease is for a server that fails or ignores test requests */
 	uint32_t max_age_ms; /* a test that began this recently will do */
+	struct outlier_page page; /* for the test; its history and host id are not sent */
 	/* The caller sets the other members. */
 	uint16_t backend; /* the reply repeats it */
 	uint64_t route;	  /* a digest of the partner's listener name and of the route */
 	uint64_t servers; /* a digest of the servers' addresses; 0: they are node-local */
 	char pattern[OUTLIER_PATTERN_SIZE]; /* a host pattern of the route */
-	char host[OUTLIER_HOST_SIZE];	    /* for the test request; may be empty */
 };
 
 struct outlier_reply {
@@ -40,6 +40,8 @@ struct outlier_reply {
 	bool grants_lease;
 	enum outlier_result result; /* of the last test */
 	uint32_t age_ms, took_ms;   /* both from the start of that test */
+	uint16_t status;	    /* of its response; 0: unknown */
+	uint32_t page;		    /* the id of its page; 0: "/" of an unknown host */
 	uint16_t in_service;
 	bool is_broken;				/* none of those servers works */
 	uint32_t totals[OUTLIER_SHARED_COUNTS]; /* of the servers in service; they wrap around */

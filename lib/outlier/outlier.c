@@ -14,13 +14,20 @@ struct mono outlier_step(struct outlier_group *g, struct mono now)
 	g->due = MONO_NEVER;
 	/* While this node stood still, responses may have arrived that it has not read. A silence
 	 * that has already moved clients continues. */
-	for (size_t i = 0; was_paused && i < g->n; i++)
-		if (g->servers[i]->silence.since.us != 0 && g->servers[i]->dead_since.us == 0)
-			g->servers[i]->silence.since = now;
+	for (size_t i = 0; was_paused && i < g->n; i++) {
+		struct outlier_server *s = g->servers[i];
+
+		if (s->silence.since.us != 0 && s->dead_since.us == 0)
+			s->silence.since = now;
+		if (s->stall.wait.since.us != 0 && s->dead_since.us == 0)
+			s->stall.wait.since = now;
+	}
 	outlier_traffic_update(g);
 	outlier_choose_witness(g);
 	g->working = 0;
 	for (size_t i = 0; i < g->n; i++) {
+		outlier_pages_step(g, g->servers[i]);
+		outlier_visitors_step(g, g->servers[i]);
 		outlier_tests_step(g, g->servers[i]);
 		g->working += is_working(g->servers[i]);
 	}

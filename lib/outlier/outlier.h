@@ -21,7 +21,10 @@ struct outlier_test {
 	enum outlier_result result;
 	struct mono started;
 	uint64_t took_ms;
-	bool is_remote; /* the partner ran it */
+	uint32_t page;	     /* its id */
+	unsigned status;     /* 0: none, or unknown */
+	bool is_maintenance; /* 503 with Retry-After */
+	bool is_remote;	     /* the partner ran it */
 };
 
 struct outlier_sample {
@@ -46,6 +49,32 @@ struct outlier_wait {
 	bool has_lost; /* a request has failed or was abandoned */
 };
 
+/* The time from a request that a client gave up until the response to a test request. */
+struct outlier_stall {
+	struct outlier_wait wait; /* `active_at` is when the first client gave up */
+	uint32_t clients[OUTLIER_CLIENTS];
+	size_t n_clients;
+};
+
+/* A page that has worked, and keeps failing. */
+struct outlier_suspect {
+	struct outlier_page page;
+	struct mono last_at;	     /* of its failures; zero: there is no suspect */
+	uint64_t failures, requests; /* the latter are those of its host */
+};
+
+struct outlier_host {
+	struct outlier_page page; /* its "/" */
+	struct mono seen_at, bad_at;
+};
+
+struct outlier_host_test {
+	uint32_t host_id;
+	struct mono started;
+	bool is_running;
+	unsigned failures; /* in a row */
+};
+
 struct outlier_ejection {
 	struct mono resumed_at, hold_until, stage_since, faultless_since;
 	struct outlier_sample fault;		  /* the server's requests that led to it */
@@ -64,19 +93,32 @@ struct outlier_server {
 	uint64_t seen[OUTLIER_COUNTS], added[OUTLIER_COUNTS]; /* up to this step, and in it */
 	struct outlier_run runs[OUTLIER_SYMPTOMS];
 	struct mono served_at;
-	struct mono useful_at;	     /* a transfer progressed, or another Host passed a test */
+	struct mono useful_at;	     /* a transfer progressed */
 	struct mono failing_since;   /* nothing but failures since then; zero: none */
 	struct outlier_wait silence; /* any response ends it */
 	struct outlier_wait
 		stuck; /* it ends when clearly more late requests are answered than not */
+	/* private, for pages.c */
+	struct outlier_page root; /* "/" of the host of a recent bad request */
+	struct mono failed_at;
+	struct outlier_suspect suspect;
+	uint32_t cleared_page; /* tests have not blamed the server for its failures */
+	struct mono cleared_until;
 	/* private, for tests.c */
 	struct outlier_test test;  /* the last one that ended */
 	struct mono testing_since; /* zero: no test is running */
-	struct mono hosts_tested_at;
-	unsigned tests_failed;	/* since `failing_since` */
-	struct mono dead_since; /* it has served nobody for long enough; zero: it has not */
-	uint64_t witness_ms;	/* what the sibling's test took */
-	bool has_refuge;	/* a sibling that would get its clients has just passed a test */
+	uint64_t untested_failures;
+	unsigned tests_failed, tests_passed; /* a series of failed tests, and the passes since */
+	struct mono series_since;
+	bool is_excused;	  /* the witness has not passed either */
+	struct mono confirmed_at; /* the start of the witness's test */
+	uint64_t witness_ms;	  /* what the sibling's fastest test took */
+	bool has_refuge;	  /* a sibling that would get its clients has just passed a test */
+	/* private, for visitors.c */
+	struct outlier_stall stall;
+	struct mono dead_since; /* it has failed its visitors for long enough; zero: it has not */
+	struct outlier_host_test host_tests[OUTLIER_HOSTS]; /* as in the group's `hosts` */
+	bool has_working_host;
 	/* private, for ejection.c */
 	struct outlier_ejection ejection;
 	struct mono returned_at;
@@ -87,7 +129,7 @@ struct outlier_group;
 
 /* No hook may call back into this module, except for outlier_tested(). */
 struct outlier_hooks {
-	/* Sends a harmless request, and later passes the result to outlier_tested(). */
+	/* Sends a request for g->page, and later passes the result to outlier_tested(). */
 	void (*test)(struct outlier_group *g, struct outlier_server *s);
 	/* Applies s->status. `event` continues a log line after the server's name, or is NULL. */
 	void (*changed)(struct outlier_group *g, struct outlier_server *s, const char *event);
@@ -95,9 +137,9 @@ struct outlier_hooks {
 	void (*shift)(struct outlier_group *g);
 	/* Completes the query, and sends it to the partner. */
 	void (*ask)(struct outlier_group *g, struct outlier_query *q);
-	/* Optional. Tests the other Hosts that the backend has served, and later reports each pass to
-	 * outlier_host_passed(). */
-	void (*test_other_hosts)(struct outlier_group *g, struct outlier_server *s);
+	/* Sends a request for g->hosts[i] in place of a running one, and later passes the result to
+	 * outlier_host_tested(). */
+	void (*test_host)(struct outlier_group *g, struct outlier_server *s, size_t i);
 };
 
 /* This node's dealings with the other nodes that run the application. */
@@ -121,17 +163,22 @@ struct outlier_group {
 	struct outlier_server **servers;
 	size_t n;
 	bool may_test, may_eject;
-	bool binds; /* a cookie or `source` binds clients to servers */
+	bool binds;	   /* a cookie or `source` binds clients to servers */
+	bool has_one_host; /* its routes admit only one host name */
 	bool has_partner;
 	uint64_t partner_id;
 	bool spreads;	      /* a balancer sends clients to this node and the partner alike */
 	uint64_t queue_drops; /* the total of clients that got no connection slot */
 	/* output */
-	size_t n_tested; /* servers with a running or failed test */
+	struct outlier_page page; /* all servers get the same test request */
+	/* The first half has hosts that were served, and the second those with bad requests. */
+	struct outlier_host hosts[OUTLIER_HOSTS];
 	/* private */
+	size_t n_tested; /* servers with a running or failed test; `page` changes only at 0 */
 	struct mono now, due;
 	struct mono troubled_at;  /* the last failed request or confirmed fault */
 	struct mono paused_until; /* after an ejection that did not help */
+	bool was_confirmed;	  /* that ejection */
 	uint64_t seen_queue_drops;
 	/* These describe the servers that are in service. */
 	size_t in_service, working;
@@ -144,18 +191,22 @@ struct outlier_group {
 /* Reads the inputs and acts through the hooks. Returns when the next step is due, or MONO_NEVER. */
 struct mono outlier_step(struct outlier_group *g, struct mono now);
 
-/* Records the end of a test request. */
-void outlier_tested(struct outlier_server *s, enum outlier_result result, struct mono now);
+/* Records a worker's report. `s` is NULL if the server is not in the group. */
+void outlier_saw(struct outlier_group *g, struct outlier_server *s,
+	const struct outlier_sighting *sighting, struct mono now);
 
-/* Records that a server still serves another Host, which keeps its bound clients on it. */
-void outlier_host_passed(struct outlier_server *s, struct mono now);
+/* Records the end of a test request, given its result, status and is_maintenance. */
+void outlier_tested(const struct outlier_group *g, struct outlier_server *s,
+	struct outlier_test test, struct mono now);
+void outlier_host_tested(struct outlier_server *s, size_t i, enum outlier_result result);
 
 /* Forgets all but the totals of a server that leaves the group. Calls no hook. The caller cancels the
  * server's test. */
 void outlier_forget(struct outlier_group *g, struct outlier_server *s);
 
-/* Continues an ejection of an earlier process, from s->status and its former s->is_confirmed. */
-void outlier_resume(struct outlier_server *s, bool is_confirmed, struct mono now);
+/* Continues an ejection of an earlier process, from g->page, s->status and its former s->is_confirmed. */
+void outlier_resume(const struct outlier_group *g, struct outlier_server *s, bool is_confirmed,
+	struct mono now);
 
 /* Responds to another node's query. Call it right after outlier_step(). */
 struct outlier_reply outlier_respond(

@@ -52,6 +52,7 @@ void outlier_partner_flush(struct outlier_group *g)
 			.wants_lease = p->wants_lease,
 			.wants_test = wants_test,
 			.is_confirmed = p->is_confirmed,
+			.page = g->page,
 			.max_age_ms = (uint32_t)at_most(ms_since(g, p->test_after), UINT32_MAX)};
 		bool has_failed =
 			p->reply.is_broken ||
@@ -81,12 +82,17 @@ struct outlier_reply outlier_respond(
 	struct outlier_partner *p = &g->partner;
 
 	memcpy(r.totals, g->totals, sizeof(r.totals));
-	if (g->witness && q->wants_test)
+	if (g->witness && q->wants_test) {
+		if (g->n_tested == 0)
+			g->page = q->page;
 		outlier_test_after(g, g->witness, ms_before(g->now, q->max_age_ms));
+	}
 	if (g->witness && is_within(g, g->witness->test.started, 2 * OUTLIER_TEST_TIMEOUT_MS)) {
 		r.result = g->witness->test.result;
 		r.age_ms = (uint32_t)ms_since(g, g->witness->test.started);
 		r.took_ms = (uint32_t)g->witness->test.took_ms;
+		r.status = (uint16_t)g->witness->test.status;
+		r.page = g->witness->test.page;
 	}
 	r.grants_lease = q->wants_lease && !r.is_broken &&
 			 (q->is_confirmed || (2 * g->in_service >= g->n &&
@@ -112,8 +118,8 @@ void outlier_replied(struct outlier_group *g, const struct outlier_reply *r, str
 	p->heard_at = asked;
 	p->reply = *r;
 	if (r->result != OUTLIER_UNTESTED)
-		p->test = (struct outlier_test){
-			r->result, ms_before(now, r->age_ms), r->took_ms, .is_remote = true};
+		p->test = (struct outlier_test){r->result, ms_before(now, r->age_ms), r->took_ms,
+			r->page, r->status, .is_remote = true};
 	if (r->grants_lease)
 		p->lease_until = mono_add_ms(asked, LEASE_MS);
 }

@@ -6,6 +6,7 @@
 
 enum {
 	BAD_MIN = 3,
+	FAILING_MS = 15000,
 	STUCK_MS = 50000,
 	EJECTION_MS = 3000,	 /* lets an ejection come before the report of a hang */
 	UNTESTED_ABANDONED = 16, /* replace the test request that shows a hang */
@@ -33,7 +34,7 @@ static size_t describe_wait(const struct outlier_group *g, struct outlier_server
 
 size_t outlier_describe_silence(const struct outlier_group *g, struct outlier_server *s)
 {
-	return describe_wait(g, s, &s->silence, "no response");
+	return describe_wait(g, s, wait_of(s), "no response");
 }
 
 static void report_hang(struct outlier_group *g, struct outlier_server *s)
@@ -61,7 +62,7 @@ static bool describe_degradation(const struct outlier_group *g, struct outlier_s
 	const struct outlier_run *r = &s->runs[OUTLIER_FAILURES];
 	uint64_t unanswered = s->counts[OUTLIER_WAITING] + s->stuck.abandoned;
 
-	if (r->own.bad >= BAD_MIN && mono_reached(r->last_at, mono_add_ms(r->since, ERRORS_MS))) {
+	if (r->own.bad >= BAD_MIN && mono_reached(r->last_at, mono_add_ms(r->since, FAILING_MS))) {
 		s->status.cause = OUTLIER_ERRORS;
 		snprintf(s->status.evidence, OUTLIER_EVIDENCE_MAX,
 			"%" PRIu64 " of %" PRIu64 " requests failed in the last %" PRIu64 " s",
@@ -80,15 +81,18 @@ static const char *why_clients_stay(const struct outlier_group *g, const struct 
 {
 	bool binds = g->n > 1 ? g->binds : has_bound_clients(g);
 
-	if (!is_in_service(s) && (s->status.serves_nobody || !binds))
+	if (!is_in_service(s) && (s->status.leavers.all || !binds))
 		return NULL;
+	if (outlier_any_leave(&s->status.leavers))
+		return s->has_working_host ? "their hosts still work there" : NULL;
 	if (!g->may_eject)
 		return "the backend does not eject servers";
 	if (!has_siblings(g))
 		return "it has no sibling";
-	if (s->dead_since.us != 0)
+	if (s->dead_since.us != 0 || (s->tests_failed >= TESTS && !s->is_confirmed))
 		return "no sibling passes a test request";
-	return binds ? "they are bound to it until it serves nobody" : "it still serves requests";
+	return binds ? "they are bound to it, and no test shows that another would serve them"
+		     : "it still serves requests";
 }
 
 void outlier_report_step(struct outlier_group *g, struct outlier_server *s)

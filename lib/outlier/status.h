@@ -3,8 +3,9 @@
 #define OUTLIER_STATUS_H
 
 #include "base/mono.h"
+#include "outlier/counts.h"
 
-#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 enum outlier_state {
@@ -17,15 +18,34 @@ enum outlier_cause { OUTLIER_ERRORS, OUTLIER_SILENT, OUTLIER_SLOW, OUTLIER_CAUSE
 
 enum { OUTLIER_EVIDENCE_MAX = 160 };
 
+/* The bound clients that leave an ejected server. */
+struct outlier_leavers {
+	bool all;
+	uint32_t hosts[OUTLIER_HOSTS]; /* or else those of these host ids; 0 ends the list */
+};
+
+static inline bool outlier_any_leave(const struct outlier_leavers *l)
+{
+	return l->all || l->hosts[0] != 0;
+}
+
+static inline bool outlier_leaves(const struct outlier_leavers *l, uint32_t host_id)
+{
+	for (size_t i = 0; i < OUTLIER_HOSTS && l->hosts[i] != 0; i++)
+		if (l->hosts[i] == host_id)
+			return true;
+	return l->all;
+}
+
 struct outlier_status {
 	enum outlier_state state;
 	enum outlier_cause cause; /* of the ejection or of `is_degraded` */
-	bool serves_nobody;	  /* it is ejected, and bound clients move too */
-	bool is_hung;		  /* it responds to nothing, but stays in service */
-	bool is_degraded;	  /* some requests keep going wrong, but it stays in service */
-	bool seems_repaired;	  /* its trial has had no failure for a minute */
+	struct outlier_leavers leavers;
+	bool is_hung;	     /* it responds to nothing, but stays in service */
+	bool is_degraded;    /* some requests keep going wrong, but it stays in service */
+	bool seems_repaired; /* its trial has had no failure for a minute */
 	bool has_sibling;
-	uint64_t refuge;   /* with `serves_nobody`: the node that has passed a test, or 0 */
+	uint64_t refuge;   /* with `leavers`: the node that has passed a test, or 0 */
 	uint8_t share;	   /* while it returns: the percentage of its normal traffic */
 	struct mono since; /* when it left service or was found hung */
 	uint64_t ejections[OUTLIER_CAUSES];

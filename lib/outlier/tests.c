@@ -5,49 +5,79 @@
 enum {
 	TESTED_MAX = 32, /* limits the sockets that tests use when a whole backend fails */
 	FIRST_TEST_MS = 250,
-	RETEST_MS = 4000,
 	FAILED_RETEST_MS = 1000,
 	WITNESS_GAP_MS = 10000, /* once an ejection has done all that it can */
 	RECENT_MS = 5000,
-	IGNORED_MS = 2000, /* the wait of a test request that confirms a silence */
-	HUNG_MS = 5000,	   /* and of one that allows bound clients to move */
+	SERIES_MS = 6000, /* for the witness to confirm a fault of a server that still serves */
 };
 
 void outlier_test_after(struct outlier_group *g, struct outlier_server *s, struct mono after)
 {
-	if (!g->may_test || s->testing_since.us != 0 || mono_reached(s->test.started, after))
+	if (!g->may_test || s->testing_since.us != 0 ||
+		(s->test.page == id_of(&g->page) && mono_reached(s->test.started, after)))
 		return;
 	s->testing_since = g->now;
+	s->untested_failures = 0;
 	g->n_tested++;
 	g->hooks->test(g, s);
 }
 
-void outlier_tested(struct outlier_server *s, enum outlier_result result, struct mono now)
+static void end_series(struct outlier_server *s)
 {
-	s->test = (struct outlier_test){
-		result, s->testing_since, mono_diff_us(s->testing_since, now) / 1000, false};
-	s->testing_since = (struct mono){0};
-	if (result == OUTLIER_TEST_FAILED) {
-		s->failing_since = s->failing_since.us ? s->failing_since : now;
-		s->silence = (struct outlier_wait){0};
-		s->tests_failed++;
-	} else if (result == OUTLIER_TEST_TIMED_OUT) {
-		s->silence.has_lost = s->silence.since.us != 0;
-	} else {
-		outlier_note_success(s);
-	}
+	s->tests_failed = s->tests_passed = 0;
+	s->is_confirmed = s->is_excused = false;
 }
 
-void outlier_host_passed(struct outlier_server *s, struct mono now)
+/* Each move may cost sessions, so one lucky test brings nobody back. Nor does a server that is still as
+ * slow as when they left. */
+static bool keeps_visitors_away(struct outlier_server *s)
 {
-	s->useful_at = now;
+	bool is_slow =
+		s->test.took_ms >= OUTLIER_LATE_MS && s->test.took_ms >= FACTOR * s->witness_ms;
+
+	s->tests_passed = is_slow && s->status.cause != OUTLIER_ERRORS ? 0 : s->tests_passed + 1;
+	return outlier_any_leave(&s->status.leavers) && s->tests_passed < TESTS;
+}
+
+void outlier_tested(const struct outlier_group *g, struct outlier_server *s,
+	struct outlier_test test, struct mono now)
+{
+	s->test = test;
+	s->test.started = s->testing_since;
+	s->test.took_ms = mono_diff_us(s->testing_since, now) / 1000;
+	s->test.page = id_of(&g->page);
+	s->testing_since = (struct mono){0};
+	if (test.result == OUTLIER_TEST_TIMED_OUT) {
+		s->silence.has_lost = s->silence.since.us != 0;
+		s->tests_passed = 0;
+		return;
+	}
+	s->silence = (struct outlier_wait){0};
+	/* Clients may still be giving up on a server that takes this long. */
+	if (s->test.took_ms < HUNG_MS || s->stall.n_clients < OUTLIER_CLIENTS)
+		s->stall = (struct outlier_stall){0};
+	if (test.result != OUTLIER_TEST_FAILED) {
+		s->failing_since = (struct mono){0};
+		if (keeps_visitors_away(s))
+			return;
+		if (!is_root(&g->page) && !s->is_confirmed && outlier_page_matters(g, s))
+			outlier_clear_page(g, s, now);
+		end_series(s);
+	} else if (!is_cleared(s, &g->page, now)) {
+		s->failing_since = s->failing_since.us ? s->failing_since : now;
+		s->is_excused &= s->tests_failed > 0;
+		s->series_since = s->tests_failed++ > 0 ? s->series_since : s->test.started;
+		s->tests_passed = 0;
+	}
 }
 
 /* --- the witness --- */
 
 static bool is_trusted(const struct outlier_group *g, const struct outlier_server *s)
 {
-	return s->failing_since.us == 0 && !s->silence.has_lost &&
+	return s->failing_since.us == 0 && !s->silence.has_lost && !is_stalled(s) &&
+	       !(s->test.result == OUTLIER_TEST_FAILED &&
+		       is_within(g, s->test.started, FORGET_MS)) &&
 	       !has_lasted(g, s->testing_since, IGNORED_MS);
 }
 
@@ -66,11 +96,16 @@ void outlier_choose_witness(struct outlier_group *g)
 	for (size_t i = 0; i < g->n; i++) {
 		struct outlier_server *s = g->servers[i];
 
-		g->n_tested += s->testing_since.us != 0 || s->tests_failed > 0;
+		g->n_tested += s->testing_since.us != 0 || s->tests_failed > 0 || s->is_confirmed;
 		if (is_working(s) && (!best || rank_of(g, s) > rank_of(g, best)))
 			best = s;
 	}
 	g->witness = best;
+}
+
+static bool is_about_page(const struct outlier_group *g, const struct outlier_test *t)
+{
+	return t->page == 0 ? is_root(&g->page) : t->page == id_of(&g->page);
 }
 
 /* Has a sibling tested like outlier_test_after(), and returns the latest result, which may be older. */
@@ -84,7 +119,8 @@ static struct outlier_test ask_witness(
 	}
 	/* Asking on after a failed test starts no new one, but gets the partner replaced. */
 	if (!mono_reached(g->partner.test.started, after) ||
-		g->partner.test.result != OUTLIER_TEST_PASSED)
+		g->partner.test.result != OUTLIER_TEST_PASSED ||
+		!is_about_page(g, &g->partner.test))
 		g->partner.test_after = later(after, g->partner.test_after);
 	return g->partner.test;
 }
@@ -96,103 +132,115 @@ static bool needs_test(const struct outlier_group *g, const struct outlier_serve
 {
 	if (s->is_confirmed || has_lasted(g, s->silence.since, SILENCE_MS))
 		return true;
-	return has_siblings(g) &&
-	       ((s->silence.has_lost && has_lasted(g, s->silence.since, FIRST_TEST_MS)) ||
-		       has_lasted(g, s->failing_since, FIRST_TEST_MS));
+	if (!has_siblings(g) || is_cleared(s, &s->root, g->now))
+		return false;
+	return (s->silence.has_lost && has_lasted(g, s->silence.since, FIRST_TEST_MS)) ||
+	       (is_stalled(s) && has_lasted(g, s->stall.wait.active_at, FIRST_TEST_MS)) ||
+	       s->tests_failed > 0 || s->failed_at.us > s->test.started.us;
 }
 
 /* Tests are frequent only while their result can soon decide something. */
 static uint64_t gap_ms(const struct outlier_group *g, const struct outlier_server *s)
 {
 	if (s->is_confirmed)
+		return s->tests_passed > 0 ? FAILED_RETEST_MS / 2 : FAILED_RETEST_MS;
+	if (s->tests_failed == 0 && outlier_choose_page(g, s) != &s->root)
 		return FAILED_RETEST_MS;
-	if (s->tests_failed == 0 || has_lasted(g, s->failing_since, ERRORS_MS + RETEST_MS))
+	if (s->tests_failed == 0)
+		return s->untested_failures >= TESTS ? RETEST_MS / 2 : RETEST_MS;
+	if (s->is_excused || has_lasted(g, s->series_since, MAINTENANCE_MS + RETEST_MS))
 		return RETEST_MS;
 	return s->tests_failed > TESTS ? FAILED_RETEST_MS : OUTLIER_STEP_MS;
 }
 
-/* Returns for how long a silent server has had a test request. */
-static uint64_t ignored_ms(const struct outlier_group *g, const struct outlier_server *s)
+static void send_own_test(struct outlier_group *g, struct outlier_server *s)
 {
+	if (!needs_test(g, s))
+		return;
+	step_within(g, WATCH_MS);
+	if (s->testing_since.us != 0 || is_within(g, s->test.started, gap_ms(g, s)) ||
+		(g->n_tested >= TESTED_MAX && s->tests_failed == 0 && !s->is_confirmed))
+		return;
+	if (g->n_tested == 0)
+		g->page = *outlier_choose_page(g, s);
+	outlier_test_after(g, s, g->now);
+}
+
+/* A page that fails everywhere must not keep the tests from other pages, unless nothing else works. A
+ * series for "/" outlasts a witness that fails too, because a third server may pass. */
+static void drop_fruitless_series(struct outlier_group *g, struct outlier_server *s)
+{
+	bool is_over =
+		!is_within(g, s->failed_at, FORGET_MS) || !is_within(g, s->series_since, SERIES_MS);
+
+	if (s->tests_failed == 0 || s->is_confirmed || s->testing_since.us != 0 ||
+		!(is_root(&g->page) ? is_over && has_served_in_series(s)
+				    : is_over || s->is_excused))
+		return;
+	end_series(s);
+	outlier_clear_page(g, s, g->now);
+}
+
+uint64_t outlier_ignored_ms(const struct outlier_group *g, const struct outlier_server *s)
+{
+	struct mono waits_since = wait_of(s)->since;
 	bool has_timed_out =
 		s->test.result == OUTLIER_TEST_TIMED_OUT &&
-		mono_reached(mono_add_ms(s->test.started, s->test.took_ms), s->silence.since);
+		mono_reached(mono_add_ms(s->test.started, s->test.took_ms), waits_since);
 	struct mono since = has_timed_out ? s->test.started : s->testing_since;
 
-	return s->silence.since.us && since.us ? ms_since(g, later(since, s->silence.since)) : 0;
-}
-
-/* Tests whether the server serves nobody. Both ways need a test request, because its clients may only
- * be using long polls, or a page that fails everywhere. */
-static bool is_dead(const struct outlier_group *g, const struct outlier_server *s)
-{
-	if (is_within(g, s->useful_at, ERRORS_MS))
-		return false;
-	if (s->tests_failed >= TESTS && s->test.result == OUTLIER_TEST_FAILED &&
-		mono_reached(s->test.started, mono_add_ms(s->failing_since, ERRORS_MS)))
-		return true;
-	return has_lasted(g, s->silence.since, SILENCE_MS) && ignored_ms(g, s) >= HUNG_MS;
-}
-
-/* The fault may be that of one virtual host, while the visitors of the others are idle. */
-static void test_other_hosts(struct outlier_group *g, struct outlier_server *s)
-{
-	if (!g->hooks->test_other_hosts || !has_siblings(g) || !has_bound_clients(g) ||
-		s->status.serves_nobody || is_within(g, s->hosts_tested_at, RETEST_MS) ||
-		(s->tests_failed < TESTS && ignored_ms(g, s) < IGNORED_MS))
-		return;
-	s->hosts_tested_at = g->now;
-	g->hooks->test_other_hosts(g, s);
+	return waits_since.us && since.us ? ms_since(g, later(since, waits_since)) : 0;
 }
 
 static void compare_with_witness(struct outlier_group *g, struct outlier_server *s)
 {
 	bool is_settled = !is_in_service(s) && s->is_confirmed &&
-			  s->status.serves_nobody == (s->dead_since.us != 0);
+			  outlier_any_leave(&s->status.leavers) == (s->dead_since.us != 0);
 	struct mono since =
-		later(s->tests_failed > 0 ? s->failing_since : s->silence.since, s->dead_since);
+		later(s->tests_failed > 0 ? s->series_since : wait_of(s)->since, s->dead_since);
 	struct outlier_test w = ask_witness(
 		g, s, later(since, ms_before(g->now, is_settled ? WITNESS_GAP_MS : RETEST_MS)));
 	struct mono ended = mono_add_ms(w.started, w.took_ms);
+	uint64_t ignored_ms = outlier_ignored_ms(g, s);
 
 	step_within(g, CLOSE_WATCH_MS);
-	if (w.result == OUTLIER_UNTESTED || !mono_reached(w.started, since) ||
-		!is_within(g, ended, RECENT_MS))
+	if (w.result == OUTLIER_UNTESTED || !is_about_page(g, &w) ||
+		!mono_reached(w.started, since) || !is_within(g, ended, RECENT_MS))
 		return;
-	if (w.result != OUTLIER_TEST_PASSED) {
+	s->is_excused = w.result != OUTLIER_TEST_PASSED ||
+			(!is_root(&g->page) && !outlier_status_fits(g, w.status));
+	if (s->is_excused) {
 		s->is_confirmed = false;
 		return;
 	}
-	s->witness_ms = w.took_ms;
+	s->witness_ms = s->is_confirmed ? at_most(w.took_ms, s->witness_ms) : w.took_ms;
+	s->confirmed_at = s->is_confirmed ? s->confirmed_at : w.started;
 	/* A further failure after the witness has passed rules out a fault of all servers that has
 	 * just ended. */
-	s->is_confirmed |=
-		(s->tests_failed >= TESTS && mono_reached(s->test.started, ended)) ||
-		(ignored_ms(g, s) >= IGNORED_MS && ignored_ms(g, s) >= FACTOR * w.took_ms);
+	s->is_confirmed |= (s->tests_failed >= TESTS && mono_reached(s->test.started, ended)) ||
+			   (ignored_ms >= IGNORED_MS && ignored_ms >= FACTOR * w.took_ms);
 	/* Local servers in service come before another node's. */
-	s->has_refuge = !w.is_remote || g->in_service == (size_t)is_in_service(s);
+	s->has_refuge = outlier_status_fits(g, w.status) &&
+			(!w.is_remote || g->in_service == (size_t)is_in_service(s));
+}
+
+/* Where all clients are bound to this node, a delay concerns the partner only once they may move. */
+static bool needs_witness(const struct outlier_group *g, const struct outlier_server *s)
+{
+	return s->is_confirmed || s->tests_failed > 0 ||
+	       ((g->n > 1 || g->spreads || s->dead_since.us != 0) &&
+		       outlier_ignored_ms(g, s) >= IGNORED_MS / 2);
 }
 
 void outlier_tests_step(struct outlier_group *g, struct outlier_server *s)
 {
-	if (!g->may_test) {
-		s->is_confirmed = false;
-		s->dead_since = (struct mono){0};
-		return;
-	}
-	if (needs_test(g, s) &&
-		(g->n_tested < TESTED_MAX || s->tests_failed > 0 || s->is_confirmed))
-		outlier_test_after(g, s, ms_before(g->now, gap_ms(g, s)));
-	test_other_hosts(g, s);
-	if (!is_dead(g, s) && !(s->is_confirmed && s->status.serves_nobody))
-		s->dead_since = (struct mono){0};
-	else if (s->dead_since.us == 0 && is_dead(g, s))
-		s->dead_since = g->now;
 	s->has_refuge = false;
-	/* Where all clients are bound to this node, the partner matters only once they may move. */
-	if (has_siblings(g) && (g->n > 1 || g->spreads || s->dead_since.us != 0) &&
-		(s->is_confirmed || s->tests_failed > 0 || ignored_ms(g, s) >= IGNORED_MS / 2))
+	if (!g->may_test)
+		return end_series(s);
+	if (has_siblings(g) && needs_witness(g, s))
 		compare_with_witness(g, s);
+	drop_fruitless_series(g, s);
+	send_own_test(g, s);
 	if (s->is_confirmed)
 		g->troubled_at = g->now;
 }

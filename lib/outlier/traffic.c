@@ -5,21 +5,12 @@
 #include <string.h>
 
 enum {
-	RUN = 20,	   /* bad requests that are no accident, even among good ones */
-	FORGET_MS = 60000, /* after the last bad request */
+	RUN = 20, /* bad requests that are no accident, even among good ones */
 	STUCK_GAP_MS = 30000,
 	SHIFT_EVERY = IN_A_ROW / 2,
 };
 
 /* --- failures and silence --- */
-
-void outlier_note_success(struct outlier_server *s)
-{
-	s->failing_since = s->dead_since = (struct mono){0};
-	s->silence = (struct outlier_wait){0};
-	s->tests_failed = 0;
-	s->is_confirmed = false;
-}
 
 static void update_wait(
 	const struct outlier_group *g, const struct outlier_server *s, struct outlier_wait *w)
@@ -44,8 +35,10 @@ static void absorb(struct outlier_group *g, struct outlier_server *s)
 	memcpy(s->seen, s->counts, sizeof(s->seen));
 	if (s->added[OUTLIER_SERVED] > 0) {
 		s->served_at = g->now;
-		outlier_note_success(s);
+		s->failing_since = (struct mono){0};
+		s->silence = (struct outlier_wait){0};
 	}
+	s->untested_failures += s->added[OUTLIER_FAILED];
 	if (s->added[OUTLIER_FAILED] > 0) {
 		s->failing_since = s->failing_since.us ? s->failing_since : g->now;
 		g->troubled_at = g->now;
@@ -119,11 +112,14 @@ static void extend_run(struct outlier_group *g, struct outlier_server *s,
 	r->siblings = (struct outlier_sample){
 		r->siblings.bad + siblings.bad, r->siblings.good + siblings.good};
 	r->free += free.bad;
-	/* One bound client can provoke any number of failures, but no silence. */
+	/* One bound client can provoke any number of failures or delays, but no silence. Prompt
+	 * responses between the delays may be static files. */
 	if (symptom == OUTLIER_FAILURES)
 		r->in_a_row = free.good > 0 ? 0 : r->in_a_row + free.bad;
+	else if (has_lasted(g, s->silence.since, OUTLIER_OVERDUE_MS))
+		r->in_a_row += bad;
 	else
-		r->in_a_row = has_lasted(g, s->silence.since, 1) ? r->in_a_row + bad : 0;
+		r->in_a_row = s->added[OUTLIER_SERVED_LATE] > 0 ? 0 : r->in_a_row + free.bad;
 }
 
 static void update_run(

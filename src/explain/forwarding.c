@@ -1,5 +1,6 @@
 #include "explain/forwarding.h"
 
+#include "outlier/page.h"
 #include "runtime/forwarding/choice.h"
 
 struct report {
@@ -39,7 +40,7 @@ static bool is_ejected(const struct forwarding *f, const struct forwarding_reque
 	if (!r || !config_route_can_be_forwarded(r) || r->closed || r->split)
 		return false;
 	e = &v->backends[generation_backend_slot(v->generation, r->backend)].ejection;
-	return e->serves_nobody ||
+	return outlier_leaves(&e->leavers, outlier_host_id(request->own.in->host)) ||
 	       (e->state == OUTLIER_EJECTED &&
 		       forwarding_is_spread(f, request->arrival.listener, request->arrival.sni));
 }

@@ -6,6 +6,7 @@
 #include "base/mono.h"
 #include "cause/cause.h"
 #include "outlier/counts.h"
+#include "outlier/page.h"
 
 #include <stdalign.h>
 #include <stdatomic.h>
@@ -117,9 +118,12 @@ struct counters_server {
 struct counters_outcomes {
 	counter_t counts[OUTLIER_COUNTS];
 	/* private to the worker */
-	struct mono next_alert, next_close_report, hosts_until;
-	uint32_t
-		hosts[OUTLIER_HOSTS]; /* hashes of the served Hosts that it has reported; 0: free */
+	struct mono next_close_report, hosts_until;
+	uint32_t hosts[OUTLIER_HOSTS / 2]; /* the served hosts that it has reported; 0: free */
+	struct counters_sightings {
+		struct mono period_end;
+		uint32_t sent, skipped;
+	} sightings[OUTLIER_SAW_SUCCESS]; /* by kind of bad request */
 };
 
 /* The counters of one worker. The daemon owns them. */

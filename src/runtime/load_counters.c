@@ -106,6 +106,7 @@ struct load *load_new(const struct load_size *size)
 	crypto_shorthash_keygen(load->hash_key);
 	load->tickets = sparse_new(size->backends + 1, sizeof(*load->tickets));
 	load->active = sparse_new(size->servers + 1, sizeof(*load->active));
+	load->pages = sparse_new(LOAD_PAGES, sizeof(*load->pages));
 	load->queued = sparse_new(size->backends + 1, sizeof(*load->queued));
 	load->slots = fair_queue_new(load_server_queue(load, size->servers));
 	load->retry_budgets = sparse_new(size->backends + 1, sizeof(*load->retry_budgets));
@@ -113,7 +114,7 @@ struct load *load_new(const struct load_size *size)
 	load->shares_table = sparse_new(1, sizeof(*load->shares_table));
 	load->per_listener = calloc(size->listeners + 1, sizeof(*load->per_listener));
 	load->per_limit = sparse_new(size->limits + 1, sizeof(*load->per_limit));
-	if (!load->tickets || !load->active || !load->queued || !load->slots ||
+	if (!load->tickets || !load->active || !load->pages || !load->queued || !load->slots ||
 		!load->retry_budgets || !load->shares || !load->shares_table ||
 		!load->per_listener || !load->per_limit) {
 		load_free(load);
@@ -136,6 +137,7 @@ void load_free(struct load *load)
 	free(load->per_limit);
 	free(load->per_listener);
 	free(load->active);
+	free(load->pages);
 	free(load->queued);
 	free(load->shares_table);
 	free(load->shares);

@@ -23,7 +23,7 @@ struct load_ticket {
 
 typedef _Atomic(struct sources *) load_sources;
 
-enum { LOAD_LATE_SERVERS = 1024 };
+enum { LOAD_LATE_SERVERS = 1024, LOAD_PAGES = 16384 };
 
 /* The daemon owns this struct, and all workers update it. */
 struct load {
@@ -37,6 +37,7 @@ struct load {
 	_Atomic uint32_t *queued;    /* queue length by backend slot */
 	struct fair_queue *slots;    /* shares the connection slots of full backends fairly */
 	_Atomic uint32_t *active;    /* by server id: connections open or being opened to it */
+	_Atomic uint32_t *pages;     /* LOAD_PAGES of them; see data/proxy/outcome.c */
 	/* Overload protection: lib/overload. The arrays are by backend slot. */
 	struct retry_budget *retry_budgets;
 	struct queue_shares *shares;

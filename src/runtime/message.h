@@ -6,7 +6,7 @@
 
 #include "mailbox/mailbox.h"
 #include "net/addr.h"
-#include "outlier/message.h"
+#include "outlier/page.h"
 #include "runtime/counters.h"
 #include "runtime/failure.h"
 #include "runtime/load_counters.h"
@@ -97,12 +97,6 @@ struct client_offenses {
 	uint32_t rule, n;
 };
 
-/* A request that went wrong at a server, for outlier detection. */
-struct symptom_report {
-	char host[OUTLIER_HOST_SIZE]; /* the Host that the server got; "" if it is too long */
-	bool is_served; /* the request succeeded instead, and only its Host is of interest */
-};
-
 enum worker_event_kind {
 	WORKER_EVENT_CONNECT_FAILED, /* passive health: server `server` refused or timed out, `error` is an errno */
 	WORKER_EVENT_SERVER_CLOSED,	/* with restart_wait: `server` closed without a response */
@@ -147,7 +141,7 @@ struct worker_event {
 		struct client_offenses *offenses;
 		struct failure *failed;
 		struct sample *samples;
-		struct symptom_report *symptom;
+		struct outlier_sighting *symptom;
 		struct mirror_session *mirrored;
 		char *away; /* the log message */
 	} items;

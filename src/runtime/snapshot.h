@@ -19,7 +19,7 @@
 struct snapshot_ejection {
 	uint8_t state; /* enum outlier_state */
 	uint8_t share;
-	bool serves_nobody;
+	struct outlier_leavers leavers;
 	uint64_t refuge;
 };
 
@@ -86,20 +86,22 @@ struct snapshot_backend {
 	struct balance_plan *best_plan;
 };
 
-/* Tests whether the clients that are bound to a server go to another server of this node. */
+/* Tests whether a host's clients that are bound to a server go to another server of this node. */
 static inline bool snapshot_moves_bound_clients(
-	const struct snapshot_backend *b, const struct snapshot_server *s)
+	const struct snapshot_backend *b, const struct snapshot_server *s, uint32_t host_id)
 {
-	return s->ejection.serves_nobody && b->ejection.state == OUTLIER_IN_SERVICE;
+	return outlier_leaves(&s->ejection.leavers, host_id) &&
+	       b->ejection.state == OUTLIER_IN_SERVICE;
 }
 
 /* Tests whether a sticky cookie names a server that still serves, although all active ones may not. That
  * can be a draining server or a backup. */
-static inline bool snapshot_keeps_cookie(const struct snapshot_backend *b, uint64_t name_hash)
+static inline bool snapshot_keeps_cookie(
+	const struct snapshot_backend *b, uint64_t name_hash, uint32_t host_id)
 {
 	for (size_t i = 0; i < b->n_servers; i++)
 		if (snapshot_server_has_hash(&b->servers[i], name_hash))
-			return !b->servers[i].ejection.serves_nobody;
+			return !outlier_leaves(&b->servers[i].ejection.leavers, host_id);
 	return false;
 }
 

@@ -10,6 +10,7 @@
 #include "data/upstream/assignment.h"
 #include "http/flow.h"
 #include "http/request.h"
+#include "outlier/page.h"
 #include "runtime/access_record.h"
 #include "runtime/match.h"
 
@@ -148,7 +149,13 @@ struct http_exchange {
 	/* Private to proxy/; see outcome.h. */
 	struct {
 		uint8_t gauge; /* the enum outlier_count that includes the request; 0: none */
-		bool is_overdue;
+		bool is_overdue : 1;
+		bool is_secure : 1;
+		bool is_plain : 1;    /* it has no cookies, credentials or query */
+		bool is_testable : 1; /* it is a GET, and `path` is set */
+		uint32_t page;	      /* its id */
+		struct mono late_at;
+		char path[OUTLIER_PATH_SIZE]; /* as in struct outlier_page */
 	} outcome;
 
 	/* See proxy/restart/wait.h. */

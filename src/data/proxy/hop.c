@@ -490,7 +490,7 @@ static __attribute__((noinline)) bool stays_despite_ejection(struct http_exchang
 
 	if (r->split || algo == BALANCE_FIRST)
 		return true;
-	if (b->ejection.serves_nobody)
+	if (outlier_leaves(&b->ejection.leavers, outlier_host_id(in->request->host.host)))
 		return cookie == HOP_COOKIE_LOCAL && hop_keeps_cookie(in, b);
 	return cookie == HOP_COOKIE_LOCAL || algo == BALANCE_SOURCE || !hop_is_spread(x) ||
 	       snapshot_admits_trial(&b->ejection, prng_mix(x->conn->sequence));

@@ -49,7 +49,8 @@ bool hop_keeps_cookie(const struct match_input *in, const struct snapshot_backen
 
 	for (size_t i = 0; i < n; i++)
 		if (sticky_cookies_open(in->snapshot->sticky, b->conf, all[i], &place))
-			return snapshot_keeps_cookie(b, place.server);
+			return snapshot_keeps_cookie(
+				b, place.server, outlier_host_id(in->request->host.host));
 	return false;
 }
 

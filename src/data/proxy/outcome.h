@@ -5,6 +5,9 @@
 
 #include "data/proxy/context.h"
 
+/* Keeps what is needed of the request, whose head is gone by the time of its response. */
+void outcome_note_page(struct http_exchange *x, struct span bytes);
+
 /* Starts watching an attempt. */
 static inline void outcome_begin(struct http_exchange *x)
 {

@@ -335,15 +335,15 @@ static enum http_proxy_state attempt(struct http_exchange *x)
 	return HTTP_PROXY_NEXT;
 }
 
-/* Tests whether a forwarded request would only reach a server that serves nobody. */
+/* Tests whether a forwarded request would only reach a server that fails its visitors. */
 static bool has_only_dead_servers(const struct http_exchange *x)
 {
 	const struct snapshot_backend *b =
 		&loop_snapshot(x->conn->loop)->backends[x->assigned.backend];
 	const struct balancer_state *ch = &x->proxy->dispatch.choice;
 
-	return b->ejection.serves_nobody &&
-	       !(ch->has_preferred && snapshot_keeps_cookie(b, ch->preferred));
+	return outlier_leaves(&b->ejection.leavers, ch->host_id) &&
+	       !(ch->has_preferred && snapshot_keeps_cookie(b, ch->preferred, ch->host_id));
 }
 
 /* Tests whether a reload has replaced the backend's servers with a folder, or the reverse. The request's head
@@ -642,6 +642,7 @@ bool http_proxy_begin(struct http_exchange *x, struct span bytes)
 	bool ok = attach(x, bytes, proxy_uses_http2(x, proxy_backend(x), bytes));
 
 	x->proxy->dispatch.choice.is_request = true;
+	outcome_note_page(x, bytes);
 	http_account_backend_opened(x);
 	http_sticky_read(x, bytes);
 	connection_auth_request(x, bytes);

@@ -28,7 +28,7 @@ bool slow_handshake_should_leave(struct http_exchange *x)
 		balancer_may_move(loop, x->assigned.backend, &d->choice, s))
 		return true;
 	return hop_has_usable_member(x) &&
-	       (b->failing_open || s->ejection.serves_nobody ||
+	       (b->failing_open || outlier_leaves(&s->ejection.leavers, d->choice.host_id) ||
 		       (hop_is_spread(x) && !balancer_binds(b, &d->choice, s)));
 }
 

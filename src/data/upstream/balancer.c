@@ -143,13 +143,13 @@ static bool is_ruled_out(
 }
 
 /* Returns the index of the sticky server, or BALANCE_NONE if it was removed, has failed this
- * client or serves nobody. */
+ * client or must be left. */
 static int find_preferred(const struct snapshot_backend *b, const struct balancer_state *ch)
 {
 	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
 		if (snapshot_server_has_hash(&b->servers[i], ch->preferred))
-			return is_ruled_out(b, ch, i) ||
-					       snapshot_moves_bound_clients(b, &b->servers[i])
+			return is_ruled_out(b, ch, i) || snapshot_moves_bound_clients(
+								 b, &b->servers[i], ch->host_id)
 				       ? BALANCE_NONE
 				       : (int)i;
 	return BALANCE_NONE;
@@ -186,22 +186,23 @@ static __attribute__((noinline)) int pick_despite_ejections(struct loop *loop,
 		return pick(b, ch, draw);
 	if (algo == BALANCE_SOURCE) {
 		i = pick(b, ch, draw);
-		if (i < 0 || !snapshot_moves_bound_clients(b, &b->servers[i]))
+		if (i < 0 || !snapshot_moves_bound_clients(b, &b->servers[i], ch->host_id))
 			return i;
 	} else {
 		trial.ticket = prng_next(&loop->prng);
 		i = balance_pick_by(b->plan, BALANCE_ROUNDROBIN, &trial);
 	}
-	/* A client whose cookie names a server that serves nobody needs one that works. */
+	/* A client whose cookie names a server that it must leave needs one that works. */
 	if (i >= 0 && ch->n_tried == 0 && !ch->has_preferred &&
 		snapshot_admits_trial(&b->servers[i].ejection, prng_next(&loop->prng)))
 		return i;
 	i = balance_pick_by(b->best_plan, algo, draw);
 	if (i != BALANCE_NONE)
 		return i;
-	/* A second attempt at the others is better than one at a server that serves nobody. */
+	/* A second attempt at the others is better than one at a server that fails its visitors. */
 	i = pick(b, ch, draw);
-	return i >= 0 && b->servers[i].ejection.serves_nobody ? BALANCE_NONE : i;
+	return i >= 0 && outlier_leaves(&b->servers[i].ejection.leavers, ch->host_id) ? BALANCE_NONE
+										      : i;
 }
 
 static inline bool take_slot(struct loop *loop, const struct snapshot_backend *b, uint16_t backend,
@@ -261,11 +262,11 @@ bool balancer_may_move(struct loop *loop, uint16_t backend, struct balancer_stat
 	const struct snapshot_backend *b = &v->backends[backend];
 
 	if (balancer_binds(b, ch, s) || balancer_algo(b, ch->balance) == BALANCE_FIRST)
-		return snapshot_moves_bound_clients(b, s);
+		return snapshot_moves_bound_clients(b, s, ch->host_id);
 	translate_tried(ch, v, b);
 	for (size_t i = 0; i < b->backups_end; i++)
 		if (&b->servers[i] != s && !is_ruled_out(b, ch, i) &&
-			!b->servers[i].ejection.serves_nobody)
+			!outlier_leaves(&b->servers[i].ejection.leavers, ch->host_id))
 			return true;
 	return false;
 }

@@ -40,6 +40,7 @@ struct balancer_state {
 	bool is_request; /* ejections apply only to HTTP requests */
 	bool has_ticket;
 	bool has_preferred;
+	uint32_t host_id;	       /* of a request; see outlier_host_id() */
 	struct config_balance balance; /* the route's algorithm */
 	uint64_t preferred;	       /* name_hash of the sticky server */
 	struct balancer_host *host;    /* NULL: do not route by host */
@@ -66,7 +67,7 @@ static inline enum balance_algo balancer_algo(
 bool balancer_binds(const struct snapshot_backend *b, const struct balancer_state *ch,
 	const struct snapshot_server *s);
 
-/* Tests whether a client may leave a slow server: nothing binds it there, or the server serves nobody,
+/* Tests whether a client may leave a slow server: nothing binds it there, or its visitors must leave,
  * and another server has not failed it. */
 bool balancer_may_move(struct loop *loop, uint16_t backend, struct balancer_state *ch,
 	const struct snapshot_server *s);

@@ -56,7 +56,7 @@ static const struct snapshot_server *find_only_server(const struct dispatch *d)
 		return &b->servers[ch->host->only];
 	for (size_t i = 0; ch->has_preferred && i < b->n_servers; i++)
 		if (snapshot_server_has_hash(&b->servers[i], ch->preferred) &&
-			!snapshot_moves_bound_clients(b, &b->servers[i]))
+			!snapshot_moves_bound_clients(b, &b->servers[i], ch->host_id))
 			return &b->servers[i];
 	return NULL;
 }

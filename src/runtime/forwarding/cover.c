@@ -129,7 +129,7 @@ bool forwarding_steps_aside(const struct snapshot *v, const struct config_listen
 	/* The announcement would also move the clients that a balancer binds, and to any node. They
 	 * are forwarded instead, unless the tested node is the only one. A wildcard may include a name
 	 * with such clients. */
-	if (e->serves_nobody &&
+	if (e->leavers.all &&
 		forwarding_stand_in(v, l, r, pattern, first->node->id + 1)->node == first->node)
 		return true;
 	return pattern[0] && pattern[0] != '*' &&

@@ -52,8 +52,8 @@ def test_node_steps_aside_and_returns(labs, layout, fault):
     began = time.monotonic()
     with visitors(lab):
         if layout == "pair":
-            wait_until(lambda: good.mood.tests or good.mood.requests, 100, "a request at the standby")
-            assert time.monotonic() - began >= (15 if fault == "errors" else 60)
+            wait_until(lambda: good.mood.requests, 100, "a request at the standby")
+            assert time.monotonic() - began >= (5 if fault == "errors" else 60)
         await_log(bad, "a/local is ejected")
     if fault != "slow":  # a slow server soon gets trial requests, for which the node announces it again
         lab.await_serving(A, good)
@@ -174,7 +174,7 @@ def test_ejection_survives_a_hot_upgrade(labs, layout):
 
 
 @pytest.mark.parametrize("pin", ["source", "cookie"])
-def test_bound_client_leaves_its_node_only_if_that_serves_nobody(labs, pin):
+def test_bound_client_leaves_its_node_that_gives_it_errors(labs, pin):
     lab = labs("tiers", 'sticky = { cookie = "sid"; };' if pin == "cookie" else "")
     if pin == "source":
         lab.balancer.changes["listener"] = f'routes = ( {{ sni = ["{A}"]; backend = "nodes"; balance = "source"; }} );'
@@ -185,12 +185,12 @@ def test_bound_client_leaves_its_node_only_if_that_serves_nobody(labs, pin):
     own.mood.fault = "errors"
     began = time.monotonic()
     wait_until(lambda: time.sleep(0.2) or lab.get(headers=headers).result != 500, 60, "the move")
-    assert time.monotonic() - began >= 15
+    assert time.monotonic() - began >= 5
     assert lab.get(body=b"x", headers=headers).result == other.name
 
 
 @pytest.mark.parametrize("layout", ["pair", "tiers"])
-def test_client_of_a_drained_server_stays_when_the_active_one_serves_nobody(labs, layout):
+def test_client_of_a_drained_server_stays_when_the_active_one_fails(labs, layout):
     lab = labs(layout, 'sticky = { cookie = "sid"; };')
     own, other = lab.nodes
     own.changes["applications"] = own.changes["applications"].replace(
@@ -201,7 +201,7 @@ def test_client_of_a_drained_server_stays_when_the_active_one_serves_nobody(labs
     own.ask("set server a/blue state drain local")
     own.mood.fault = "errors"
     with visitors(lab):
-        await_log(own, "a/local serves nobody")
+        await_log(own, "a/local fails its visitors")
     lab.await_serving(A, other)
     assert lab.get().result == other.name
     assert {lab.get(headers=headers).seen.get("port") for _ in range(4)} == {PORTS[C]}
@@ -216,7 +216,7 @@ def test_bound_clients_move_only_to_the_node_that_has_passed_a_test(labs, broken
     nodes = sorted(lab.nodes, key=lambda node: node.name != name)
     nodes[0].mood.fault = nodes[broken].mood.fault = "errors"
     with visitors(lab):
-        await_log(nodes[0], "a/local serves nobody")
+        await_log(nodes[0], "a/local fails its visitors")
     assert {lab.settle().get().result for _ in range(3)} == {nodes[3 - broken].name}
     assert not nodes[broken].mood.requests
 

@@ -185,10 +185,10 @@ def test_late_closes_are_a_fault_among_good_responses(site, start):
     wait_until(lambda: severities(site, "backend_errors") == ["critical"], 10, "the fault")
 
 
-def test_retry_avoids_a_server_that_serves_nobody(site, start):
+def test_retry_avoids_a_server_that_fails_its_visitors(site, start):
     a, _ = start(keys="retry_on = [503];")
     eject(site, a)
-    site.balancer.wait_log("app/a serves nobody", 40)
+    site.balancer.wait_log("app/a fails its visitors", 40)
     assert ask("/page?status=503") == 503
 
 
@@ -242,15 +242,16 @@ def bind(moods, jar):
 
 
 @pytest.mark.parametrize("keys", [COOKIE, SOURCE], ids=["cookie", "source"])
-def test_bound_client_moves_after_15_s_of_errors_to_a_sibling_that_works(site, start, keys):
+@pytest.mark.parametrize("fault, seconds", [("errors", 5), ("maintenance", 15)])
+def test_bound_client_moves_to_a_server_that_works(site, start, keys, fault, seconds):
     jar = {}
     own, also_broken, good = bind(start("abc", keys), jar)
-    own.fault = also_broken.fault = "errors"
+    own.fault = also_broken.fault = fault
     began = time.monotonic()
-    wait_until(lambda: ask(jar=dict(jar)) != 500, 60, "the move")
-    assert time.monotonic() - began >= 15
+    wait_until(lambda: ask(jar=dict(jar)) == good.name, 60, "the move")
+    assert time.monotonic() - began >= seconds
     assert ask(body=b"x", jar=jar) == good.name
-    assert f"app/{own.name} serves nobody" in site.balancer.log()
+    assert f"app/{own.name} fails its visitors" in site.balancer.log()
 
 
 @pytest.mark.parametrize("keys", [COOKIE, pytest.param(SOURCE, marks=pytest.mark.long)], ids=["cookie", "source"])
@@ -264,7 +265,7 @@ def test_bound_client_moves_after_60_s_of_silence_and_its_request_stays(site, st
         try:
             wait_until(lambda: own.tests or other.tests, 90, "a test request")
             assert time.monotonic() - began >= 60
-            site.balancer.wait_log(f"app/{own.name} serves nobody", 30)
+            site.balancer.wait_log(f"app/{own.name} fails its visitors", 30)
             return ask(jar=dict(jar))
         finally:
             own.fault = None
@@ -281,15 +282,18 @@ def test_bound_client_leaves_a_server_that_takes_long_to_fail(site, start):
     wait_until(lambda: ask(jar=jar) == other.name, 200, "the move")
 
 
-@pytest.mark.parametrize("fault, seconds", [("errors", 19), pytest.param("hang", 66, marks=pytest.mark.long)])
-def test_bound_client_stays_while_another_virtual_host_fails(site, start, fault, seconds):
-    jar = {}
-    own, _ = bind(start(keys=COOKIE, route='host = ["app.test", "broken.test"];'), jar)
-    own.spared, own.fault = ("app.test",), fault
-    with traffic(lambda n: ask(jar=dict(jar), timeout=PATIENCE_S, Host="broken.test"), 0.5):
-        time.sleep(seconds)
-        assert f"app/{own.name} is ejected" in site.balancer.log()
-        assert ask(jar=jar) == own.name and "serves nobody" not in site.balancer.log()
+@pytest.mark.parametrize("keys", [COOKIE, SOURCE], ids=["cookie", "source"])
+@pytest.mark.parametrize("fault", ["errors", pytest.param("hang", marks=pytest.mark.long)])
+def test_bound_client_stays_while_another_virtual_host_fails(site, start, keys, fault):
+    jar, broken = {}, ("broken.test", "also-broken.test")
+    own, other = bind(start(keys=keys), jar)
+    own.spared, own.fault = ("app.test", "/asset"), fault
+    with traffic(lambda n: ask("/asset" if n % 4 == 0 else "/page", jar=dict(jar), timeout=PATIENCE_S,
+                               Host=broken[n % 3 == 0]), 0.2):
+        site.balancer.wait_log(f"app/{own.name} fails its visitors at .*broken.test", 90)
+        for host in broken:
+            wait_until(lambda: ask("/asset", jar=dict(jar), Host=host) == other.name, 30, f"the move of {host}")
+        assert ask(jar=jar) == ask(jar=jar, Host="idle.test", path="/asset") == own.name
 
 
 def test_bound_client_moves_if_only_a_redirect_and_the_default_host_work(site, start):
@@ -300,16 +304,39 @@ def test_bound_client_moves_if_only_a_redirect_and_the_default_host_work(site, s
     assert {ask(Host="invented.test") for _ in range(2)} == {"a", "b"}
     own.spared, own.fault = ("www.app.test", BALANCER, "invented.test"), "errors"
     wait_until(lambda: time.sleep(0.2) or ask(jar=jar) == other.name, 60, "the move")
-    assert {headers["Host"] for *_, headers in own.tests} == {"app.test", "second.test"}
 
 
-def test_bound_client_stays_while_its_server_streams_and_refuses_requests(site, start):
+def test_all_bound_clients_move_if_many_hosts_fail(site, start):
+    jar = {}
+    own, other = bind(start(keys=COOKIE), jar)
+    own.fault = "errors"
+    with traffic(lambda n: ask(jar=dict(jar), Host=f"tenant-{n % 3}.test")):
+        site.balancer.wait_log(f"app/{own.name} fails its visitors: ", 60)
+        assert ask(jar=jar, Host="unseen.test") == other.name
+
+
+@pytest.mark.parametrize("work", ["/events?stream=19", "/asset"])
+def test_bound_client_stays_during_maintenance_while_anything_works(site, start, work):
     jar = {}
     own, _ = bind(start(keys=COOKIE), jar)
-    own.spared, own.fault = ("/events",), "errors"
+    own.spared, own.fault = ("/events", "/asset"), "maintenance"
+    end = time.monotonic() + 18
     with traffic(lambda n: ask(jar=dict(jar)), 0.5) as results:
-        assert ask("/events?stream=19", jar=jar) == own.name
-    assert set(results) == {500} and "serves nobody" not in site.balancer.log()
+        while time.monotonic() < end:
+            assert ask(work, jar=jar) == own.name
+            time.sleep(0.5)
+    assert set(results) == {503}
+
+
+@pytest.mark.long
+def test_static_files_do_not_restart_the_minute_of_a_bound_client(site, start):
+    jar = {}
+    own, other = bind(start(keys=COOKIE), jar)
+    own.spared, own.fault = ("/asset",), "hang"
+    began = time.monotonic()
+    with traffic(lambda n: ask(jar=dict(jar), timeout=PATIENCE_S), 1):
+        wait_until(lambda: time.sleep(0.5) or ask("/asset", jar=jar) == other.name, 90, "the move")
+    assert time.monotonic() - began >= 60
 
 
 def test_bound_client_stays_while_no_sibling_works(site, start):

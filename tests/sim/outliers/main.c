@@ -49,14 +49,18 @@ static void test_healthy(struct tap *t, uint64_t first, uint64_t n, double hours
 
 		sc.is_verbose = n == 1;
 		r = model_run(&sc);
+		/* The visitors of a host move only if another copy of it works. */
+		r.moves += sc.n_broken_hosts == 1 ? 0 : r.host_moves;
 		if (r.moves + r.lost > 0)
 			printf("# seed %" PRIu64 ": %" PRIu64 " ejections, %" PRIu64
 			       " lost; %u servers with %u workers, %.2f requests/s\n",
 				seed, r.ejections, r.lost, sc.n_servers, sc.n_workers, sc.rate);
+		r.ejections *= sc.n_broken_hosts != 1;
 		affected += r.ejections > 0;
 		sum = (struct results){sum.requests + r.requests, sum.lost + r.lost,
 			sum.ejections + r.ejections, .hangs = sum.hangs + r.hangs,
-			.moves = sum.moves + r.moves, .tests = sum.tests + r.tests};
+			.moves = sum.moves + r.moves, .host_moves = sum.host_moves + r.host_moves,
+			.tests = sum.tests + r.tests};
 		server_days += sc.n_servers * sc.duration_s / DAY_S;
 	}
 	begin_line(t, sum.lost == 0 && sum.requests > 0);
@@ -64,6 +68,8 @@ static void test_healthy(struct tap *t, uint64_t first, uint64_t n, double hours
 		sum.lost, sum.requests);
 	begin_line(t, sum.moves == 0);
 	printf("they move bound clients %" PRIu64 " times\n", sum.moves);
+	printf("# the visitors of a host that is broken on one server move %" PRIu64 " times\n",
+		sum.host_moves);
 	printf("# %" PRIu64 " ejections in %u workloads: %.3f per server and day\n", sum.ejections,
 		affected, (double)sum.ejections / server_days);
 	printf("# %" PRIu64 " test requests, %" PRIu64 " reports of a hang\n", sum.tests,
@@ -115,23 +121,76 @@ static void test_variants(struct tap *t, struct scenario base)
 		test_fault(t, sc, ", on three of four servers", 25);
 }
 
-/* The clients of a pair move once, and only if their server serves nobody. */
-static void test_pair(struct tap *t, enum fault fault, bool spares_tests)
+/* Bound clients move once and return, or stay if max_s is 0. No request after max_s is lost. */
+static void test_move(struct tap *t, struct scenario sc, const char *variant, double max_s)
 {
-	struct scenario sc = faulty_scenario(1, PAIR, fault);
-	bool serves_nobody = fault <= FAULT_HANG && !spares_tests;
-	double lost_s = fault == FAULT_ERRORS ? 17 : 62;
-	struct results r;
+	double worst_s = 0;
+	bool ok = true;
 
-	sc.spares_tests = spares_tests;
-	sc.rate = 5;
-	sc.fault_until_s = 200;
-	sc.duration_s = 300;
-	r = model_run(&sc);
-	begin_line(t, r.moves == serves_nobody && r.ejections == r.moves && r.out_at_end == 0 &&
-			      (!serves_nobody || (double)r.lost < 1.2 * lost_s * sc.rate));
-	printf("%s in a pair%s: clients move %" PRIu64 " times\n", fault_names[fault],
-		spares_tests ? ", unseen by test requests" : "", r.moves);
+	for (sc.seed = 1; ok && sc.seed <= FAULT_SEEDS; sc.seed++) {
+		struct results r = model_run(&sc);
+
+		worst_s = fmax(worst_s, r.last_loss_s);
+		ok = r.moves == (max_s > 0) && r.healthy_ejections == 0 && r.out_at_end == 0 &&
+		     (max_s == 0 || worst_s <= max_s);
+		sc.is_verbose = !ok;
+		if (!ok)
+			model_run(&sc);
+	}
+	begin_line(t, ok);
+	printf("%s %s%s: ", fault_names[sc.fault], sc.is_sticky ? "with sticky" : "in a pair",
+		variant);
+	if (max_s > 0)
+		printf("visitors move within %.1f s\n", worst_s);
+	else
+		printf("visitors stay\n");
+}
+
+/* The first two pages are those of the application, and the last is a static file. */
+static void test_bound_clients(struct tap *t, enum layout layout)
+{
+	struct scenario base = faulty_scenario(0, layout, FAULT_ERRORS), sc;
+
+	base.is_sticky = layout == ONE_NODE;
+	base.n_servers = 2;
+	base.n_workers = 64;
+	base.pages[2] = base.pages[1];
+	base.pages[0].share /= 2;
+	base.pages[1] = base.pages[0];
+	base.n_pages = 3;
+	base.rate = 12;
+	base.timeout_s = 10;
+	base.fault_until_s = 200;
+	base.duration_s = 300;
+	test_move(t, sc = base, "", 8);
+	sc.message_loss = 0.2;
+	test_move(t, sc, ", with lost messages", 9);
+	sc = base;
+	sc.spares_root = true;
+	test_move(t, sc, ", behind a working start page", 12);
+	sc.pages[0].share += sc.pages[1].share - 0.02;
+	sc.pages[1].share = 0.02;
+	test_move(t, sc, ", on a page that few visit", 0);
+	sc = base;
+	sc.spares_tests = true;
+	test_move(t, sc, ", unseen by test requests", 0);
+	sc = base;
+	sc.n_faulty = 2;
+	test_move(t, sc, ", on both copies", 0);
+	sc = base;
+	sc.fault_until_s = sc.fault_from_s + 4;
+	test_move(t, sc, ", for 4 s", 0);
+	sc = base;
+	sc.fault = FAULT_HANG;
+	test_move(t, sc, "", layout == PAIR ? 25 : 65);
+	sc.fault = FAULT_SLOW;
+	test_move(t, sc, "", 0);
+	sc.fault = FAULT_CAPACITY;
+	sc.pages[0].median_s = sc.pages[1].median_s = 0.1;
+	sc.n_workers = 1;
+	sc.rate = 6;
+	sc.duration_s = 600;
+	test_move(t, sc, "", layout == PAIR ? 35 : 100);
 }
 
 /* Three servers cannot carry this load, and would lose nearly all requests. */
@@ -140,7 +199,7 @@ static void test_overload(struct tap *t)
 	struct scenario sc = faulty_scenario(0, ONE_NODE, FAULT_HANG);
 	struct results r;
 
-	sc.rate = 560;
+	sc.rate = 560 / sc.pages[0].share;
 	sc.fault_until_s = 13;
 	sc.duration_s = 60;
 	test_fault(t, sc, ", briefly and near capacity", 0);
@@ -164,13 +223,14 @@ static void test_background_errors(struct tap *t)
 	test_fault(t, sc, ", briefly and among random errors", 5);
 }
 
-/* Most stages of a trial get no request here. */
+/* Most stages of a trial get no request here. A static file would pass a stage, so there is none. */
 static void test_quiet_site(struct tap *t)
 {
 	struct scenario sc = faulty_scenario(0, ONE_NODE, FAULT_ERRORS);
 
 	sc.n_servers = 2;
 	sc.rate = 0.2;
+	sc.n_pages = 1;
 	sc.spares_tests = true;
 	sc.fault_until_s = 3600;
 	sc.duration_s = 4200;
@@ -225,9 +285,9 @@ int main(int argc, char **argv)
 		for (enum fault fault = FAULT_ERRORS; fault <= FAULT_CAPACITY; fault++) {
 			test_variants(&t, faulty_scenario(0, ONE_NODE, fault));
 			test_variants(&t, faulty_scenario(0, TWO_TIERS, fault));
-			test_pair(&t, fault, false);
-			test_pair(&t, fault, true);
 		}
+		test_bound_clients(&t, PAIR);
+		test_bound_clients(&t, ONE_NODE);
 		test_overload(&t);
 		test_background_errors(&t);
 		test_quiet_site(&t);

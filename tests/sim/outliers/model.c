@@ -8,9 +8,11 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { ATTEMPTS_MAX = 16384, MESSAGES_MAX = 256 };
-enum { ARRIVAL, PROVOCATION, ATTEMPT, STEP, QUERY, REPLY };
+enum { BROKEN_HOST = 1, REPORT_GAP_S = 120 };
+enum { ARRIVAL, PROVOCATION, REPORT, RELOAD, ATTEMPT, STEP, QUERY, REPLY };
 
 /* A request at one server. A server finishes its work even if the request has left. */
 struct attempt {
@@ -18,16 +20,19 @@ struct attempt {
 	const struct page *page;
 	double work_s;
 	uint64_t arrived, deadline, sent, done, review;
-	unsigned server;
+	unsigned server, visitor, host;
+	int host_test;	   /* 1 + its index; 0: none */
+	bool is_impatient; /* its visitor gives up on a healthy server */
 	bool is_test, is_bound, is_late, has_fault, fails;
 };
 
 struct server {
 	struct outlier_server state;
 	uint64_t free_at[WORKERS_MAX];
-	uint64_t served_at, answered_at,
-		failed_at; /* as the node sees them, test requests included */
-	bool has_moved_clients;
+	uint64_t served_at, answered_at; /* as the node sees them, test requests included */
+	uint64_t passed_at;		 /* a test of the page under test */
+	unsigned history[PAGES_MAX];	 /* enum outlier_history */
+	struct outlier_leavers leavers;
 };
 
 struct node {
@@ -99,7 +104,8 @@ static void serve(struct model *m, struct attempt *a)
 {
 	const struct scenario *sc = m->sc;
 	uint64_t *free_at = m->servers[a->server].free_at, *worker = free_at, start;
-	bool is_spared = a->is_test && sc->spares_tests,
+	bool is_spared = (a->is_test && sc->spares_tests) || a->page->is_static ||
+			 (a->page == sc->pages && sc->spares_root),
 	     needs_worker = !is_spared && !a->page->is_poll;
 	enum fault fault = a->server < sc->n_faulty && !is_spared ? sc->fault : NO_FAULT;
 	bool has_one_worker = fault == FAULT_CAPACITY && is_in_fault(sc, m->now);
@@ -117,7 +123,10 @@ static void serve(struct model *m, struct attempt *a)
 						  : 10.0 / sc->n_workers;
 	a->done = start + us(work_s);
 	a->has_fault = fault == FAULT_ERRORS;
-	a->fails = a->has_fault || draw_uniform(&m->chance, 0, 1) < a->page->failure_rate;
+	a->fails =
+		a->has_fault || draw_uniform(&m->chance, 0, 1) < a->page->failure_rate ||
+		(a->page->fails_sessions && !a->is_test && a->visitor % 2) ||
+		(a->host == BROKEN_HOST && a->server < sc->n_broken_hosts && !a->page->is_static);
 	if (needs_worker)
 		*worker = a->done;
 }
@@ -154,20 +163,28 @@ static void end(struct model *m, struct attempt *a)
 
 static void finish(struct model *m, struct attempt *a, bool is_lost)
 {
-	if (m->sc->fault == NO_FAULT || is_in_fault(m->sc, a->arrived)) {
+	if (!a->is_impatient && (m->sc->fault == NO_FAULT || is_in_fault(m->sc, a->arrived))) {
 		m->results.requests++;
 		m->results.lost += is_lost;
+		if (is_lost)
+			m->results.last_loss_s = fmax(m->results.last_loss_s,
+				(double)a->arrived / 1e6 - m->sc->fault_from_s);
 	}
 	end(m, a);
 }
 
 /* In a pair, all clients are bound to the first server. */
-static unsigned pick(struct model *m)
+static unsigned pick(struct model *m, struct attempt *a)
 {
 	unsigned trial = (unsigned)prng_below(&m->chance, m->sc->n_servers);
+	unsigned home = m->sc->layout == PAIR ? 0 : a->visitor % m->sc->n_servers;
+	bool leaves = outlier_leaves(&m->servers[home].state.status.leavers, a->host + 1);
 
 	if (m->sc->layout == PAIR)
-		return m->servers[0].state.status.serves_nobody;
+		return leaves;
+	a->is_bound = m->sc->is_sticky && !leaves;
+	if (a->is_bound)
+		return home;
 	if (prng_below(&m->chance, 100) < m->servers[trial].state.status.share)
 		return trial;
 	for (unsigned n = 0; n < m->sc->n_servers; n++) {
@@ -179,6 +196,34 @@ static unsigned pick(struct model *m)
 	return trial;
 }
 
+/* Returns PAGES_MAX for a page that is not in the scenario. */
+static size_t number_of(const struct model *m, const struct page *p)
+{
+	size_t i = 0;
+
+	while (i < PAGES_MAX && p != &m->sc->pages[i])
+		i++;
+	return i;
+}
+
+static void report(struct model *m, const struct attempt *a, enum outlier_sighting_kind kind)
+{
+	struct server *s = &m->servers[a->server];
+	size_t page = number_of(m, a->page);
+	unsigned history = page < PAGES_MAX ? s->history[page] : 0;
+	struct outlier_sighting seen = {kind,
+		{.host = {(char)('a' + a->host)},
+			.history = (uint8_t)s->history[0],
+			.host_id = a->host + 1},
+		.weight = 1, .client = a->visitor};
+
+	if (kind == OUTLIER_SAW_FAILURE && page > 0 && history & OUTLIER_HAS_WORKED)
+		memcpy(seen.page.path, (char[]){'/', (char)('a' + page)}, 2);
+	if (a->is_late && !(history & OUTLIER_TAKES_LONG))
+		seen.late_ms = (uint32_t)((m->now - a->sent) / 1000 - OUTLIER_LATE_MS);
+	outlier_saw(&node_of(m, a->server)->group, &s->state, &seen, (struct mono){m->now});
+}
+
 static void count_bad(struct model *m, const struct attempt *a, enum outlier_count what)
 {
 	uint64_t *counts = m->servers[a->server].state.counts;
@@ -187,36 +232,64 @@ static void count_bad(struct model *m, const struct attempt *a, enum outlier_cou
 	counts[OUTLIER_FREE_FAILED] += what == OUTLIER_FAILED && !a->is_bound;
 	counts[OUTLIER_FREE_OVERDUE] += what == OUTLIER_OVERDUE && !a->is_bound;
 	m->may_test |= what == OUTLIER_FAILED || what == OUTLIER_ABANDONED;
+	report(m, a,
+		what == OUTLIER_FAILED	    ? OUTLIER_SAW_FAILURE
+		: what == OUTLIER_ABANDONED ? OUTLIER_SAW_GIVING_UP
+					    : OUTLIER_SAW_LATE);
 	step_soon(node_of(m, a->server));
 }
 
 static void on_response(struct model *m, struct attempt *a)
 {
-	uint64_t *counts = m->servers[a->server].state.counts;
+	struct server *s = &m->servers[a->server];
+	size_t page = number_of(m, a->page);
+	uint64_t *counts = s->state.counts;
 
 	counts[OUTLIER_BYTES]++;
+	counts[OUTLIER_GOOD_BYTES] += !a->fails;
+	counts[OUTLIER_BY_HOST + a->host + 1]++;
 	counts[OUTLIER_SERVED] += !a->fails;
 	counts[OUTLIER_SERVED_LATE] += !a->fails && a->is_late;
 	if (a->fails)
 		count_bad(m, a, OUTLIER_FAILED);
+	else
+		report(m, a, OUTLIER_SAW_SUCCESS);
+	if (!a->fails && page < PAGES_MAX)
+		s->history[page] |=
+			OUTLIER_HAS_WORKED |
+			(m->now > a->sent + OUTLIER_LONG_MS * 1000 ? OUTLIER_TAKES_LONG : 0);
 	finish(m, a, a->has_fault);
+}
+
+static void on_tested(struct model *m, struct attempt *a)
+{
+	struct server *s = &m->servers[a->server];
+	struct node *n = node_of(m, a->server);
+	struct outlier_test t = {a->fails ? OUTLIER_TEST_FAILED : OUTLIER_TEST_PASSED,
+		.status = a->fails ? 500 : 200};
+
+	if (m->now < a->done)
+		t = (struct outlier_test){OUTLIER_TEST_TIMED_OUT};
+	if (a->host_test == 0) {
+		s->passed_at = t.result == OUTLIER_TEST_PASSED ? m->now : s->passed_at;
+		outlier_tested(&n->group, &s->state, t, (struct mono){m->now});
+	} else if (s->state.host_tests[a->host_test - 1].started.us == a->sent) {
+		outlier_host_tested(&s->state, (size_t)a->host_test - 1, t.result);
+	}
+	step_soon(n);
+	end(m, a);
 }
 
 static void on_attempt(struct model *m, struct attempt *a)
 {
 	struct server *s = &m->servers[a->server];
-	enum outlier_result result = a->fails ? OUTLIER_TEST_FAILED : OUTLIER_TEST_PASSED;
 
 	if (m->now >= a->done) {
 		s->answered_at = m->now;
-		*(a->fails ? &s->failed_at : &s->served_at) = m->now;
+		s->served_at = a->fails ? s->served_at : m->now;
 	}
-	if (a->is_test) {
-		outlier_tested(&s->state, m->now < a->done ? OUTLIER_TEST_TIMED_OUT : result,
-			(struct mono){m->now});
-		step_soon(node_of(m, a->server));
-		return end(m, a);
-	}
+	if (a->is_test)
+		return on_tested(m, a);
 	if (m->now >= a->done)
 		return on_response(m, a);
 	if (m->now >= a->deadline) {
@@ -238,8 +311,17 @@ static struct attempt new_request(struct model *m, const struct page *page, bool
 	return (struct attempt){.page = page,
 		.work_s = draw_work_s(page, &m->load),
 		.is_bound = is_bound,
+		.visitor = (unsigned)prng_below(&m->load, VISITORS),
+		.host = m->sc->n_broken_hosts > 0 ? (unsigned)prng_below(&m->load, 3) : 0,
 		.arrived = m->now,
 		.deadline = m->now + us(m->sc->timeout_s)};
+}
+
+static void visit(struct model *m, struct attempt a)
+{
+	unsigned server = pick(m, &a);
+
+	send_to(m, a, server);
 }
 
 static void on_arrival(struct model *m)
@@ -247,7 +329,7 @@ static void on_arrival(struct model *m)
 	const struct scenario *sc = m->sc;
 
 	for (uint64_t n = 1 + prng_below(&m->load, sc->burst); n > 0; n--)
-		send_to(m, new_request(m, draw_page(sc, &m->load), false), pick(m));
+		visit(m, new_request(m, draw_page(sc, &m->load), false));
 	plan(m, m->now + us(-log(draw_uniform(&m->load, 0, 1)) * (sc->burst + 1) / 2 / sc->rate),
 		ARRIVAL, 0, 0, 0);
 }
@@ -258,6 +340,30 @@ static void on_provocation(struct model *m)
 
 	send_to(m, new_request(m, &bad, true), 0);
 	plan(m, m->now + us(0.2), PROVOCATION, 0, 0, 0);
+}
+
+/* The two visitors who reload have the same server as the report's. */
+static void on_report(struct model *m)
+{
+	static const struct page slow = {.median_s = 15};
+	struct attempt a = new_request(m, &slow, false);
+
+	a.visitor = a.host = 0;
+	visit(m, a);
+	for (uint32_t n = 0; n < 6; n++)
+		plan(m, m->now + us(1 + 2 * n), RELOAD, 1 + n % 2, 0, 0);
+	plan(m, m->now + us(REPORT_GAP_S), REPORT, 0, 0, 0);
+}
+
+static void on_reload(struct model *m, unsigned visitor)
+{
+	struct attempt a = new_request(m, m->sc->pages, false);
+
+	a.visitor = visitor * m->sc->n_servers;
+	a.host = 0;
+	a.is_impatient = true;
+	a.deadline = m->now + us(4);
+	visit(m, a);
 }
 
 /* --- the control thread, after src/control/backends/outliers --- */
@@ -272,33 +378,57 @@ static unsigned index_of(const struct model *m, struct outlier_server *s)
 	return (unsigned)(container_of(s, struct server, state) - m->servers);
 }
 
-static void test(struct outlier_group *g, struct outlier_server *s)
+static void send_test(
+	struct model *m, struct outlier_server *s, const struct outlier_page *page, int host_test)
 {
-	struct model *m = model_of(g);
+	const struct page *p = m->sc->pages + (page->path[0] ? page->path[1] - 'a' : 0);
 
 	m->may_test |= m->now >= m->servers[index_of(m, s)].answered_at + us(60);
 	BUG_ON(!m->may_test);
 	m->results.tests++;
 	send_to(m,
-		(struct attempt){.page = m->sc->pages,
-			.work_s = draw_work_s(m->sc->pages, &m->chance),
+		(struct attempt){.page = p,
+			.work_s = draw_work_s(p, &m->chance),
+			.host = page->host[0] ? (unsigned)(page->host[0] - 'a') : 0,
 			.is_test = true,
+			.host_test = host_test,
 			.deadline = m->now + OUTLIER_TEST_TIMEOUT_MS * 1000},
 		index_of(m, s));
+}
+
+static void test(struct outlier_group *g, struct outlier_server *s)
+{
+	send_test(model_of(g), s, &g->page, 0);
+}
+
+static void test_host(struct outlier_group *g, struct outlier_server *s, size_t i)
+{
+	send_test(model_of(g), s, &g->hosts[i].page, (int)i + 1);
 }
 
 /* Checks the guarantee for bound clients, at the moment when they move. */
 static void check_move(struct model *m, const struct server *s)
 {
-	bool only_fails = m->now >= s->served_at + us(15) && s->failed_at > s->served_at;
 	bool has_sibling = false;
 
-	BUG_ON(!only_fails && m->now < s->answered_at + us(60));
+	BUG_ON(m->now < s->passed_at + us(5));
 	for (const struct server *other = m->servers; other < m->servers + m->sc->n_servers;
 		other++)
 		has_sibling |= other != s && m->now < other->served_at + us(6);
 	BUG_ON(!has_sibling);
-	m->results.moves++;
+}
+
+/* Where no client is bound, nobody can move. */
+static void count_moves(struct model *m, struct server *s, const struct outlier_leavers *l)
+{
+	bool binds = m->sc->layout == PAIR ? s == m->servers : m->sc->is_sticky;
+
+	if (outlier_any_leave(l) && !outlier_any_leave(&s->leavers))
+		check_move(m, s);
+	for (uint32_t host = 0; binds && host < (m->sc->n_broken_hosts > 0 ? 3 : 1); host++)
+		if (outlier_leaves(l, host + 1) && !outlier_leaves(&s->leavers, host + 1))
+			++*(host == BROKEN_HOST ? &m->results.host_moves : &m->results.moves);
+	s->leavers = *l;
 }
 
 static void changed(struct outlier_group *g, struct outlier_server *state, const char *event)
@@ -315,9 +445,7 @@ static void changed(struct outlier_group *g, struct outlier_server *state, const
 	BUG_ON(out == m->sc->n_servers);
 	m->results.out_at_end = out;
 	m->results.hangs += state->status.is_hung;
-	if (state->status.serves_nobody && !s->has_moved_clients)
-		check_move(m, s);
-	s->has_moved_clients = state->status.serves_nobody;
+	count_moves(m, s, &state->status.leavers);
 }
 
 static void shift(struct outlier_group *g)
@@ -366,6 +494,10 @@ static void handle(struct model *m, const struct event *e)
 		on_arrival(m);
 	} else if (e->kind == PROVOCATION) {
 		on_provocation(m);
+	} else if (e->kind == REPORT) {
+		on_report(m);
+	} else if (e->kind == RELOAD) {
+		on_reload(m, e->a);
 	} else if (e->kind == ATTEMPT && m->attempts[e->a].version == e->b) {
 		on_attempt(m, &m->attempts[e->a]);
 	} else if (e->kind == STEP && m->now >= n->due) {
@@ -382,7 +514,7 @@ static void handle(struct model *m, const struct event *e)
 
 static void add_server(struct model *m, unsigned i)
 {
-	static const struct outlier_hooks hooks = {test, changed, shift, ask, NULL};
+	static const struct outlier_hooks hooks = {test, changed, shift, ask, test_host};
 	struct node *n = node_of(m, i);
 
 	n->model = m;
@@ -390,8 +522,9 @@ static void add_server(struct model *m, unsigned i)
 	n->partner = (i + 1) % m->sc->n_servers;
 	n->servers[n->group.n] = &m->servers[i].state;
 	n->group = (struct outlier_group){&hooks, n->servers, n->group.n + 1, .may_test = true,
-		.may_eject = true, .has_partner = m->sc->layout != ONE_NODE,
-		.spreads = m->sc->layout == TWO_TIERS};
+		.may_eject = true, .binds = m->sc->is_sticky,
+		.has_one_host = m->sc->n_broken_hosts == 0,
+		.has_partner = m->sc->layout != ONE_NODE, .spreads = m->sc->layout == TWO_TIERS};
 }
 
 struct results model_run(const struct scenario *sc)
@@ -409,6 +542,8 @@ struct results model_run(const struct scenario *sc)
 	plan(m, us(1), ARRIVAL, 0, 0, 0);
 	if (sc->has_provoker)
 		plan(m, us(1), PROVOCATION, 0, 0, 0);
+	if (sc->has_reports)
+		plan(m, us(REPORT_GAP_S / 2), REPORT, 0, 0, 0);
 	while (agenda_take(&m->agenda, &e) && e.at < us(sc->duration_s)) {
 		m->now = e.at;
 		handle(m, &e);

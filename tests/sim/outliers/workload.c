@@ -67,6 +67,31 @@ static void add_pages(struct scenario *sc, struct prng *g)
 		sc->pages[i].share /= total;
 }
 
+/* Adds a page with a share of all requests. */
+static void add_share(struct scenario *sc, struct page p)
+{
+	for (unsigned i = 0; i < sc->n_pages; i++)
+		sc->pages[i].share *= 1 - p.share;
+	sc->pages[sc->n_pages++] = p;
+}
+
+static void add_static_files(struct scenario *sc)
+{
+	add_share(sc, (struct page){0.25, 0.001, .is_static = true});
+}
+
+static void add_sessions(struct scenario *sc, struct prng *g)
+{
+	sc->is_sticky = sc->layout == ONE_NODE && prng_below(g, 2);
+	sc->has_reports = prng_below(g, 3) == 0;
+	if (prng_below(g, 3) == 0)
+		add_share(sc, (struct page){0.4, 0.002, .fails_sessions = true});
+	if (prng_below(g, 3) == 0)
+		sc->n_broken_hosts = prng_below(g, 2) ? 1 : sc->n_servers;
+	if (prng_below(g, 4) > 0)
+		add_static_files(sc);
+}
+
 struct scenario healthy_scenario(uint64_t seed, double duration_s)
 {
 	struct scenario sc = {.seed = seed, .timeout_s = 120, .duration_s = duration_s};
@@ -92,13 +117,14 @@ struct scenario healthy_scenario(uint64_t seed, double duration_s)
 	sc.rate = fmin(sc.rate, capacity * draw_uniform(&g, 0.1, 0.8));
 	sc.burst = prng_below(&g, 2) ? 1 : 20;
 	sc.has_provoker = prng_below(&g, 8) == 0;
+	add_sessions(&sc, &g);
 	return sc;
 }
 
 /* The load of the benchmark in tests/bench/half_broken.py. */
 struct scenario faulty_scenario(uint64_t seed, enum layout layout, enum fault fault)
 {
-	return (struct scenario){.seed = seed,
+	struct scenario sc = {.seed = seed,
 		.layout = layout,
 		.n_servers = layout == ONE_NODE ? 4 : 2,
 		.n_workers = 8,
@@ -113,4 +139,7 @@ struct scenario faulty_scenario(uint64_t seed, enum layout layout, enum fault fa
 		.n_faulty = 1,
 		.fault_from_s = 10,
 		.fault_until_s = 40};
+
+	add_static_files(&sc);
+	return sc;
 }

@@ -110,7 +110,7 @@ static void plan_headers(struct test_request *t, const struct test_request_setup
 	/* This distinguishes the requests from health checks in the application's log. */
 	t->headers[n++] = (struct config_health_header){"User-Agent", agent_of(setup->kind)};
 	/* Many applications send their pages and redirects only to browsers. */
-	if (setup->kind == TEST_PAGE)
+	if (setup->kind == TEST_PAGE || setup->kind == TEST_OUTLIER)
 		t->headers[n++] = (struct config_health_header){"Accept", "text/html,*/*;q=0.8"};
 	for (size_t i = 0; i < setup->n_headers; i++) {
 		t->headers[n++] = setup->headers[i];

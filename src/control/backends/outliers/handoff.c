@@ -7,6 +7,7 @@
 enum { VERSION = 1 };
 
 #define SERVER_FORMAT "{s:s, s:s, s:[III], s:b, s:i, s:b, s:b, s:I, s:s, s:s}"
+#define OPTIONAL_FORMAT "{s:s, s:b, s:I, s:o}"
 
 static json_t *save_server(const struct outliers *all, const struct server *s)
 {
@@ -14,14 +15,22 @@ static json_t *save_server(const struct outliers *all, const struct server *s)
 	const struct watched_server *w = all->servers[s->id];
 	const struct outlier_status *o = &s->outlier;
 	char address[ADDR_TEXT_MAX];
-
-	return json_pack(SERVER_FORMAT, "backend", s->backend->conf->name, "address",
+	const struct outlier_page *page = b ? &b->group.page : &(struct outlier_page){0};
+	json_t *entry = json_pack(SERVER_FORMAT, "backend", s->backend->conf->name, "address",
 		addr_format(&s->addr, address), "ejections",
 		(json_int_t)o->ejections[OUTLIER_ERRORS], (json_int_t)o->ejections[OUTLIER_SILENT],
 		(json_int_t)o->ejections[OUTLIER_SLOW], "ejected", o->state != OUTLIER_IN_SERVICE,
-		"cause", (int)o->cause, "serves_nobody", o->serves_nobody, "tested",
+		"cause", (int)o->cause, "serves_nobody", o->leavers.all, "tested",
 		w && w->state.is_confirmed, "since_us", (json_int_t)o->since.us, "evidence",
-		o->evidence, "host", b ? b->host : "");
+		o->evidence, "host", page->host);
+	json_t *hosts = json_array();
+
+	for (size_t i = 0; i < OUTLIER_HOSTS && o->leavers.hosts[i] != 0; i++)
+		json_array_append_new(hosts, json_integer(o->leavers.hosts[i]));
+	json_object_update_new(
+		entry, json_pack(OPTIONAL_FORMAT, "path", page->path, "secure", page->is_secure,
+			       "host_id", (json_int_t)page->host_id, "leaving_hosts", hosts));
+	return entry;
 }
 
 json_t *outliers_save(const struct outliers *all)
@@ -47,6 +56,18 @@ static struct server *find_server(const struct backend *b, const char *address)
 		if (strcmp(addr_format(&b->servers[i]->addr, text), address) == 0)
 			return b->servers[i];
 	return NULL;
+}
+
+static void restore_page(const json_t *entry, struct outlier_page *page, struct outlier_leavers *l)
+{
+	const char *path = json_string_value(json_object_get(entry, "path"));
+	const json_t *hosts = json_object_get(entry, "leaving_hosts");
+
+	snprintf(page->path, sizeof(page->path), "%s", path ? path : "");
+	page->is_secure = json_is_true(json_object_get(entry, "secure"));
+	page->host_id = (uint32_t)json_integer_value(json_object_get(entry, "host_id"));
+	for (size_t i = 0; i < OUTLIER_HOSTS; i++)
+		l->hosts[i] = (uint32_t)json_integer_value(json_array_get(hosts, i));
 }
 
 static void restore_server(struct outliers *all, json_t *entry)
@@ -76,11 +97,12 @@ static void restore_server(struct outliers *all, json_t *entry)
 	if (!is_ejected)
 		return;
 	state->status.cause = (enum outlier_cause)cause;
-	state->status.serves_nobody = serves_nobody;
+	state->status.leavers.all = serves_nobody;
 	state->status.since.us = (uint64_t)since_us;
 	snprintf(state->status.evidence, sizeof(state->status.evidence), "%s", evidence);
-	snprintf(w->host, sizeof(w->host), "%s", host);
-	outlier_resume(state, is_tested, mono_now());
+	snprintf(w->group.page.host, sizeof(w->group.page.host), "%s", host);
+	restore_page(entry, &w->group.page, &state->status.leavers);
+	outlier_resume(&w->group, state, is_tested, mono_now());
 	servers_set_outlier(all->deps.servers, s, &state->status);
 	outliers_step_soon(w);
 }

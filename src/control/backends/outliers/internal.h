@@ -8,7 +8,7 @@
 
 struct host_test {
 	struct test_request *request;
-	struct outlier_server *server;
+	struct watched_server *server;
 };
 
 /* It outlives its server, because the next server with that id inherits the workers' totals. */
@@ -29,14 +29,10 @@ struct watched_backend {
 	size_t room;		       /* of group.servers */
 	struct event *timer;
 	struct mono due, stepped_at, alerted_at;
-	char host[OUTLIER_HOST_SIZE]; /* of a recent bad request */
-	struct served_host {
-		char name[OUTLIER_HOST_SIZE];
-		struct mono until;
-	} served_hosts[OUTLIER_HOSTS]; /* the latest first */
 	/* The node that this one compares itself with, and the names of the application there. */
 	uint64_t partner; /* 0: none */
 	uint64_t route;
+	bool is_pinned; /* a balancer keeps its clients on this node */
 	char pattern[OUTLIER_PATTERN_SIZE];
 	uint64_t snapshot_number; /* from which these were taken */
 };

@@ -11,8 +11,6 @@
 
 /* A worker sends no second alert for a moment, so the steps continue for longer than that. */
 enum { AFTER_ALERT_MS = 100 };
-/* A host that was removed from the server gets a default page, and would pass tests for ever. */
-enum { SERVED_HOST_MS = 3600000 };
 
 static struct watched_server *watched(struct outlier_server *s)
 {
@@ -41,20 +39,28 @@ static enum outlier_result result_of(const struct check_result *r)
 static void on_tested(void *arg)
 {
 	struct watched_server *s = arg;
+	const struct check_result *r = &test_request_result(s->test)->check;
+	const struct outlier_test test = {result_of(r), .status = (unsigned)r->code,
+		.is_maintenance = r->code == 503 && r->has_retry_after};
 
-	outlier_tested(&s->state, result_of(&test_request_result(s->test)->check), mono_now());
+	outlier_tested(&s->backend->group, &s->state, test, mono_now());
 	outliers_step_soon(s->backend);
 }
 
-static struct test_request *send_test(
-	const struct watched_server *s, const char *host, void (*done)(void *), void *arg)
+static struct test_request *send_test(const struct watched_server *s,
+	const struct outlier_page *page, void (*done)(void *), void *arg)
 {
+	/* Without it, many applications only redirect to HTTPS, which works without their database. */
+	static const struct config_health_header https = {"X-Forwarded-Proto", "https"};
 	const struct outliers_deps *deps = &s->backend->all->deps;
 	const struct test_request_setup setup = {.base = deps->base,
 		.servers = deps->servers,
 		.kind = TEST_OUTLIER,
 		.target = test_target_of_server(s->server, false),
-		.host = host,
+		.host = page->host,
+		.path = span_str(page->path),
+		.headers = &https,
+		.n_headers = page->is_secure,
 		.timeout_ms = OUTLIER_TEST_TIMEOUT_MS,
 		.done = done,
 		.arg = arg};
@@ -66,37 +72,29 @@ static void test(struct outlier_group *g, struct outlier_server *state)
 {
 	struct watched_server *s = watched(state);
 
-	(void)g;
 	test_request_free(s->test);
-	s->test = send_test(s, s->backend->host, on_tested, s);
+	s->test = send_test(s, &g->page, on_tested, s);
 	if (!s->test)
-		outlier_tested(state, OUTLIER_UNTESTED, mono_now());
+		outlier_tested(g, state, (struct outlier_test){OUTLIER_UNTESTED}, mono_now());
 }
 
 static void on_host_tested(void *arg)
 {
 	struct host_test *t = arg;
 
-	if (result_of(&test_request_result(t->request)->check) == OUTLIER_TEST_PASSED)
-		outlier_host_passed(t->server, mono_now());
+	outlier_host_tested(&t->server->state, (size_t)(t - t->server->host_tests),
+		result_of(&test_request_result(t->request)->check));
 }
 
-static void test_other_hosts(struct outlier_group *g, struct outlier_server *state)
+static void test_host(struct outlier_group *g, struct outlier_server *state, size_t i)
 {
-	struct watched_server *s = watched(state);
+	struct host_test *t = &watched(state)->host_tests[i];
 
-	for (size_t i = 0; i < OUTLIER_HOSTS; i++) {
-		const char *host = s->backend->served_hosts[i].name;
-		struct host_test *t = &s->host_tests[i];
-		bool is_running = t->request && !test_request_result(t->request);
-
-		if (is_running || mono_reached(g->now, s->backend->served_hosts[i].until) ||
-			text_eq(host, s->backend->host))
-			continue;
-		test_request_free(t->request);
-		t->server = state;
-		t->request = send_test(s, host, on_host_tested, t);
-	}
+	test_request_free(t->request);
+	t->server = watched(state);
+	t->request = send_test(t->server, &g->hosts[i].page, on_host_tested, t);
+	if (!t->request)
+		outlier_host_tested(state, i, OUTLIER_UNTESTED);
 }
 
 static void cancel_tests(struct watched_server *s)
@@ -128,8 +126,7 @@ static void shift(struct outlier_group *g)
 	atomic_fetch_add_explicit(&deps_of(g)->load->tickets[slot].next, 1, memory_order_relaxed);
 }
 
-static const struct outlier_hooks hooks = {
-	test, changed, shift, outliers_ask_partner, test_other_hosts};
+static const struct outlier_hooks hooks = {test, changed, shift, outliers_ask_partner, test_host};
 
 /* --- the members of a group --- */
 
@@ -247,6 +244,21 @@ static bool binds_clients(const struct snapshot_backend *b)
 	       b->route_algos & 1u << BALANCE_SOURCE;
 }
 
+static bool has_one_host(const struct backend *b)
+{
+	const char *name = NULL;
+
+	for (const struct backend_route *at = b->http_routes; at; at = at->next) {
+		const struct config_route *r = &at->listener->routes[at->index];
+
+		if (r->n_names != 1 || r->names[0][0] == '*' ||
+			(name && !text_eq(name, r->names[0])))
+			return false;
+		name = r->names[0];
+	}
+	return name != NULL;
+}
+
 bool outliers_step(struct watched_backend *w)
 {
 	const struct outliers_deps *deps = &w->all->deps;
@@ -262,7 +274,7 @@ bool outliers_step(struct watched_backend *w)
 	}
 	g->may_test = w->backend->conf->outlier_detection;
 	g->may_eject = g->may_test && w->backend->conf->balance != BALANCE_FIRST;
-	g->binds = binds_clients(&servers_snapshot(deps->servers)->backends[w->slot]);
+	g->has_one_host = has_one_host(w->backend);
 	g->queue_drops = 0;
 	for (size_t i = 0; i < deps->workers->count; i++) {
 		const struct counters_backend *c =
@@ -271,6 +283,8 @@ bool outliers_step(struct watched_backend *w)
 		g->queue_drops += counter_get(&c->full) + counter_get(&c->queue_full);
 	}
 	outliers_find_partner(w);
+	g->binds =
+		w->is_pinned || binds_clients(&servers_snapshot(deps->servers)->backends[w->slot]);
 	step_at(w, outlier_step(g, w->stepped_at));
 	if (!mono_reached(w->stepped_at, mono_add_ms(w->alerted_at, AFTER_ALERT_MS)))
 		outliers_step_soon(w);
@@ -310,32 +324,26 @@ struct watched_backend *outliers_watch(struct outliers *all, const struct backen
 	return all->backends[b->slot] = w;
 }
 
-static void remember_host(struct watched_backend *w, const char host[OUTLIER_HOST_SIZE])
+static struct outlier_server *member_of(const struct outliers *all, uint32_t id)
 {
-	size_t at = 0;
-
-	/* Scanners ask for an IP address, and get a default page that outlives the application. */
-	if (host[0] == '[' || host[strspn(host, "0123456789.:")] == '\0')
-		return;
-	while (at < OUTLIER_HOSTS - 1 && !text_eq(w->served_hosts[at].name, host))
-		at++;
-	memmove(w->served_hosts + 1, w->served_hosts, at * sizeof(*w->served_hosts));
-	memcpy(w->served_hosts[0].name, host, OUTLIER_HOST_SIZE);
-	w->served_hosts[0].until = mono_add_ms(mono_now(), SERVED_HOST_MS);
+	return all->servers[id] && all->servers[id]->server ? &all->servers[id]->state : NULL;
 }
 
-void outliers_on_symptom(struct outliers *all, uint32_t server, const struct symptom_report *report)
+void outliers_on_symptom(
+	struct outliers *all, uint32_t server, const struct outlier_sighting *sighting)
 {
 	const struct server *s = servers_by_id(all->deps.servers, server);
 	struct watched_backend *w = s ? outliers_watch(all, s->backend) : NULL;
+	bool is_bad = sighting->kind != OUTLIER_SAW_SUCCESS;
 
 	if (!w)
 		return;
-	if (report->is_served)
-		return remember_host(w, report->host);
-	/* A suspect and its witness must get the same request. */
-	if (w->group.n_tested == 0)
-		memcpy(w->host, report->host, sizeof(w->host));
+	w->backend = s->backend;
+	if (is_bad && !member_of(all, server) && server_is_usable(s))
+		list_members(w);
+	outlier_saw(&w->group, member_of(all, server), sighting, mono_now());
+	if (!is_bad)
+		return;
 	w->alerted_at = mono_now();
 	outliers_step_soon(w);
 }

@@ -29,7 +29,7 @@ void outliers_free(struct outliers *all);
 
 /* Handles WORKER_EVENT_SYMPTOM. */
 void outliers_on_symptom(
-	struct outliers *all, uint32_t server, const struct symptom_report *report);
+	struct outliers *all, uint32_t server, const struct outlier_sighting *sighting);
 
 /* Forgets a server that is about to be freed. */
 void outliers_server_deleted(struct outliers *all, const struct server *s);

@@ -49,6 +49,17 @@ static bool is_spread(
 		f, forwarding_own_listener(f, l->name), span_str(pattern + (pattern[0] == '*')));
 }
 
+static bool is_behind_balancer(
+	const struct snapshot *v, const struct config_listener *l, const char *pattern)
+{
+	const struct forwarding *f = forwarding_of(v);
+	struct forwarding_arrival typical =
+		forwarding_typical_arrival(f, forwarding_own_listener(f, l->name),
+			span_str(l->tls ? pattern + (pattern[0] == '*') : ""));
+
+	return forwarding_is_behind_balancer(f, &typical);
+}
+
 /* Looks for the first stand-in for one route, in the circular order of node ids from `from` on. */
 static bool find_for_route(
 	struct watched_backend *w, const struct config_listener *l, size_t route, uint64_t from)
@@ -64,6 +75,7 @@ static bool find_for_route(
 			continue;
 		w->partner = to->node->id;
 		w->group.spreads = is_spread(v, l, pattern);
+		w->is_pinned = !w->group.spreads && is_behind_balancer(v, l, pattern);
 		w->route = route_digest(to->name, l, route);
 		snprintf(w->pattern, sizeof(w->pattern), "%s", pattern);
 		return true;
@@ -90,7 +102,7 @@ void outliers_find_partner(struct watched_backend *w)
 		return;
 	w->snapshot_number = v->number;
 	w->partner = 0;
-	w->group.spreads = false;
+	w->group.spreads = w->is_pinned = false;
 	if (f && f->has_peers)
 		find_from(w, before ? before + wants_other : f->self);
 	if (w->partner != before || wants_other)
@@ -102,18 +114,19 @@ void outliers_find_partner(struct watched_backend *w)
 void outliers_ask_partner(struct outlier_group *g, struct outlier_query *q)
 {
 	const struct watched_backend *w = container_of(g, struct watched_backend, group);
-	uint8_t bytes[OUTLIER_MESSAGE_MAX];
+	uint8_t bytes[CLUSTER_VALUE_MAX];
 	struct wire_writer out = wire_write(bytes, sizeof(bytes));
 
-	_Static_assert(sizeof(bytes) <= CLUSTER_VALUE_MAX, "a query fits a message");
+	_Static_assert(
+		OUTLIER_MESSAGE_MAX - OUTLIER_PATH_SIZE <= sizeof(bytes), "a query for / fits");
 	q->backend = w->slot;
 	q->route = w->route;
 	q->servers = servers_digest(servers_snapshot(w->all->deps.servers)->config, w->backend);
 	memcpy(q->pattern, w->pattern, sizeof(q->pattern));
-	memcpy(q->host, w->host, sizeof(q->host));
 	outlier_query_write(&out, q);
-	cluster_send(w->all->deps.cluster, w->partner, CLUSTER_MESSAGE_OUTLIER_QUERY,
-		span_of(bytes, wire_written(&out)));
+	if (!out.failed)
+		cluster_send(w->all->deps.cluster, w->partner, CLUSTER_MESSAGE_OUTLIER_QUERY,
+			span_of(bytes, wire_written(&out)));
 }
 
 static const struct backend *backend_for(
@@ -152,8 +165,6 @@ static void respond(struct outliers *all, uint64_t from, const struct outlier_qu
 	w = outliers_watch(all, b);
 	if (!w || !outliers_step(w))
 		return;
-	if (w->group.n_tested == 0)
-		memcpy(w->host, q->host, sizeof(w->host));
 	reply = outlier_respond(&w->group, from, q);
 	outlier_reply_write(&out, &reply);
 	cluster_send(all->deps.cluster, from, CLUSTER_MESSAGE_OUTLIER_REPLY,

@@ -117,8 +117,8 @@ static struct snapshot_server server_entry(
 		.n_alias_hashes = (uint8_t)b->conf->n_aliases,
 		.ejection = {.state = (uint8_t)s->outlier.state,
 			.share = s->outlier.share,
-			.serves_nobody = s->outlier.serves_nobody,
-			.refuge = s->outlier.serves_nobody ? s->outlier.refuge : 0},
+			.leavers = s->outlier.leavers,
+			.refuge = outlier_any_leave(&s->outlier.leavers) ? s->outlier.refuge : 0},
 	};
 
 	for (size_t i = 0; i < b->conf->n_aliases; i++)
@@ -202,7 +202,8 @@ static struct balance_plan *new_plan(const struct snapshot_backend *vb, enum bal
 /* Orders the states of outlier detection, the best first. */
 static unsigned rank_of(const struct snapshot_ejection *e)
 {
-	return e->state == OUTLIER_EJECTED ? 2u + e->serves_nobody : e->state == OUTLIER_RETURNING;
+	return e->state == OUTLIER_EJECTED ? 2u + outlier_any_leave(&e->leavers) + e->leavers.all
+					   : e->state == OUTLIER_RETURNING;
 }
 
 /* Adds the plan without the ejected servers, if there are any. Changes the weights in `targets`. */

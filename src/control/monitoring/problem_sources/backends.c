@@ -457,7 +457,7 @@ static void report_health(struct pass *p, const struct server *s, const char *na
 /* A healthy server that works on one long request is ejected too. */
 static bool may_only_be_busy(const struct outlier_status *o)
 {
-	return !o->serves_nobody &&
+	return !outlier_any_leave(&o->leavers) &&
 	       (o->cause == OUTLIER_SLOW ||
 		       (o->cause == OUTLIER_SILENT &&
 			       !mono_reached(mono_now(), mono_add_ms(o->since, MINUTE_MS))));

@@ -10,11 +10,12 @@ import urllib.parse
 from harness.lab import SLOW
 
 PATIENCE_S = 2 + SLOW  # of a client that gives up on a hung server, but waits for a slow one
+STATUSES = dict(errors=500, slow_errors=500, maintenance=503, undeployed=404)
 
 
 class Mood:
-    """The state of one server. `fault` is None, "errors", "hang", "slow", "slow_errors" or "close", and spares
-    the paths and hosts in `spared`.
+    """The state of one server. `fault` is None, "hang", "slow", "close" or a key of STATUSES, and spares the paths
+    and hosts in `spared`.
 
     On any server, the query `status=N` sets the status, `sleep=S` delays the response, and `stream=S` its body.
     """
@@ -47,13 +48,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
             if fault == "close":
                 self.close_connection = True
             else:
-                status = 500 if fault in ("errors", "slow_errors") else int(query.get("status", 200))
+                status = STATUSES.get(fault, int(query.get("status", 200)))
                 self.respond(status, int(query.get("stream", 0)))
 
     def respond(self, status, seconds):
         content = json.dumps(dict(node=self.mood.name)).encode() if status == 200 else b"failed"
         self.send_response(status)
         self.send_header("Content-Length", len(content) + 5 * seconds)
+        if self.mood.fault == "maintenance":
+            self.send_header("Retry-After", 60)
         self.end_headers()
         self.wfile.write(content)
         for _ in range(5 * seconds):

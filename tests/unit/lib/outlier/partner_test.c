@@ -14,7 +14,7 @@ static struct outlier_query query;
 
 static void test(struct outlier_group *g, struct outlier_server *s)
 {
-	outlier_tested(s, OUTLIER_TEST_FAILED, g->now);
+	outlier_tested(g, s, (struct outlier_test){OUTLIER_TEST_FAILED}, g->now);
 }
 
 static void changed(struct outlier_group *g, struct outlier_server *s, const char *event)
@@ -72,7 +72,7 @@ static void eject(size_t siblings)
 	n_siblings = siblings;
 	has_server[0] = has_server[1] = true;
 	server.status.cause = OUTLIER_ERRORS;
-	outlier_resume(&server, true, now);
+	outlier_resume(&group, &server, true, now);
 	cr_assert(stays_ejected(4000));
 	cr_assert_eq(partner, 0, "a healthy partner is kept");
 }

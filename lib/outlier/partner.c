@@ -32,6 +32,9 @@ bool outlier_may_spare(struct outlier_group *g, const struct outlier_server *s)
 		return false;
 	g->partner.wants_lease = true;
 	g->partner.is_confirmed |= s->is_confirmed;
+	/* Without its last server, a node of a pair is of use only if its visitors can move. */
+	if (!g->spreads && is_in_service(s) && g->in_service == 1 && !s->has_refuge)
+		return false;
 	return has_lease(g) && 2 * ejected <= g->n + g->partner.reply.in_service;
 }
 
@@ -44,7 +47,10 @@ void outlier_partner_flush(struct outlier_group *g)
 {
 	struct outlier_partner *p = &g->partner;
 	bool wants_test = p->test_after.us != 0;
-	bool is_urgent = wants_test || (p->wants_lease && !has_lease(g));
+	/* Visitors who have moved would return if the lease ended because of lost messages. */
+	bool is_urgent =
+		wants_test ||
+		(p->wants_lease && mono_reached(mono_add_ms(g->now, LEASE_MS / 2), p->lease_until));
 
 	if (g->has_partner && (is_urgent || p->wants_lease || p->wants_totals) &&
 		!is_within(g, p->asked_at, is_urgent ? OUTLIER_STEP_MS / 2 : RENEW_MS)) {

@@ -14,7 +14,7 @@ static void add_server(struct snapshot_backend *b, uint32_t slot, size_t i, enum
 	s->addr = conf->addr;
 	s->name_hash = conf->addr.port * UINT64_C(0x9e3779b97f4a7c15);
 	if (health == HEALTH_EJECTED)
-		s->ejection = (struct snapshot_ejection){OUTLIER_EJECTED, .serves_nobody = true};
+		s->ejection = (struct snapshot_ejection){OUTLIER_EJECTED, .leavers.all = true};
 	if (health == HEALTH_RETURNING)
 		s->ejection = (struct snapshot_ejection){OUTLIER_RETURNING, .share = 50};
 }
@@ -30,7 +30,7 @@ static void add_plans(struct snapshot_backend *b)
 
 		targets[i] = (struct balance_target){s->id, 1, s->max_connections, s->name_hash, 0};
 		has_ejected |= s->ejection.state != OUTLIER_IN_SERVICE;
-		if (i == 0 || s->ejection.state == OUTLIER_IN_SERVICE || b->ejection.serves_nobody)
+		if (i == 0 || s->ejection.state == OUTLIER_IN_SERVICE || b->ejection.leavers.all)
 			b->ejection = s->ejection;
 	}
 	b->plan = balance_plan_new(b->conf->balance, targets, n);

@@ -269,7 +269,7 @@ static void on_tested(struct model *m, struct attempt *a)
 		.status = a->fails ? 500 : 200};
 
 	if (m->now < a->done)
-		t = (struct outlier_test){OUTLIER_TEST_TIMED_OUT};
+		t = (struct outlier_test){.result = OUTLIER_TEST_TIMED_OUT};
 	if (a->host_test == 0) {
 		s->passed_at = t.result == OUTLIER_TEST_PASSED ? m->now : s->passed_at;
 		outlier_tested(&n->group, &s->state, t, (struct mono){m->now});

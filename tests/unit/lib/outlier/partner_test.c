@@ -14,7 +14,7 @@ static struct outlier_query query;
 
 static void test(struct outlier_group *g, struct outlier_server *s)
 {
-	outlier_tested(g, s, (struct outlier_test){OUTLIER_TEST_FAILED}, g->now);
+	outlier_tested(g, s, (struct outlier_test){.result = OUTLIER_TEST_FAILED}, g->now);
 }
 
 static void changed(struct outlier_group *g, struct outlier_server *s, const char *event)

@@ -14,6 +14,7 @@
 #include "data/http/offload.h"
 #include "data/http/origin.h"
 #include "data/http/respond.h"
+#include "data/http/retire.h"
 #include "data/http/sample.h"
 #include "data/http/split.h"
 #include "data/io/loop.h"
@@ -73,6 +74,8 @@ void http_exchange_free(struct http_exchange *x)
 {
 	struct buffers *pool = &x->conn->loop->buffers;
 
+	if (x->retires_on_failure)
+		http_retire_if_abandoned(x);
 	if (x->handler)
 		x->handler->release(x);
 	loop_stop_timer(x->conn->loop, &x->timer);

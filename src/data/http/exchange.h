@@ -143,8 +143,9 @@ struct http_exchange {
 	struct proxy_hop *hop;	      /* private to proxy/; NULL: no member has been tried */
 	uint64_t peer_node;	      /* the member that gets the request or has sent it; 0: none */
 	bool is_forwardable;	      /* a member may get it after a failed attempt */
-	bool is_unavailable; /* its route is closed, or only on members that cannot serve it */
-	uint8_t deliveries;  /* how often a server of any node has got the request and failed */
+	bool is_unavailable;	 /* its route is closed, or only on members that cannot serve it */
+	bool retires_on_failure; /* the balancers would send a new connection to another node */
+	uint8_t deliveries;	 /* how often a server of any node has got the request and failed */
 
 	/* Private to proxy/; see outcome.h. */
 	struct {

@@ -3,6 +3,7 @@
 #include "base/wire.h"
 #include "data/http/alt_svc.h"
 #include "data/http/chain.h"
+#include "data/http/retire.h"
 #include "data/io/loop.h"
 #include "data/io/tls.h"
 #include "http/status.h"
@@ -114,6 +115,8 @@ static bool write_response(struct http_exchange *x, const struct http_local_resp
 	if (edits->failed || !http_buffer_reserve(pool, &x->out, size))
 		return false;
 	x->closes |= x->conn->loop->draining;
+	if (x->retires_on_failure)
+		http_retire_if_failed(x, a->status);
 	w = wire_write(x->out->bytes + x->out->end, http_buffer_room(x->out));
 	put_head(&w, x, edits, a);
 	if (with_body && !a->borrows_body)

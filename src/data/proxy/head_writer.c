@@ -7,6 +7,7 @@
 #include "data/http/hop.h"
 #include "data/http/origin.h"
 #include "data/http/respond.h"
+#include "data/http/retire.h"
 #include "data/proxy/context.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/sticky.h"
@@ -714,6 +715,8 @@ bool head_writer_put_response(struct http_exchange *x, const struct http_respons
 	if (response->edits.failed || !http_buffer_reserve(&x->conn->loop->buffers, &x->out, room))
 		return false;
 	x->closes |= x->conn->loop->draining;
+	if (x->retires_on_failure)
+		http_retire_if_failed(x, response->status);
 	w = wire_write(x->out->bytes + x->out->end, http_buffer_room(x->out));
 	put_reply(&w, x, response);
 	if (w.failed)

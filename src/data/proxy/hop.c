@@ -6,6 +6,7 @@
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/hop.h"
+#include "data/http/retire.h"
 #include "data/io/tls_hop.h"
 #include "data/proxy/attempt.h"
 #include "data/proxy/connection_auth.h"
@@ -344,19 +345,6 @@ static bool resume_body(struct http_exchange *x, struct span read, struct http_f
 	return true;
 }
 
-/* Closes the client's connection gracefully, so that the balancer sends its next one to the right
- * node. HTTP/3 waits for a pause, because Firefox can fail a request that it starts as a GOAWAY
- * arrives. */
-static void retire(struct http_exchange *x)
-{
-	x->closes |= x->protocol->is_http1;
-	if (!x->protocol->is_http1 && !x->conn->is_retired && !x->conn->loop->draining) {
-		x->conn->is_retired = true;
-		x->conn->wants_goaway = !http_conn_is_http3(x->conn);
-		http_conn_schedule(x->conn);
-	}
-}
-
 /* Makes the hop the exchange's handler, and writes the request for the chosen member. `before` is
  * the earlier attempt, if there was one. Responds with 503 if the request cannot be written. */
 static void start(struct http_exchange *x, const struct match_input *in,
@@ -385,7 +373,7 @@ static void start(struct http_exchange *x, const struct match_input *in,
 	x->proxy->holds_body = !x->request_body.done;
 	x->proxy->binds_upstream = connection_auth_is_used(in->head, in->bytes);
 	if (choice->retires)
-		retire(x);
+		http_retire(x);
 	ok = head_writer_put_as_received(x, in, header);
 	if (ok)
 		x->proxy->head_bytes = (uint32_t)http_buffer_held(x->proxy->to_server).n;
@@ -535,6 +523,9 @@ enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, 
 		result = divert(x, in, route, is_usable);
 	if (result == HTTP_LOCAL)
 		keep_head(x, in);
+	x->retires_on_failure = forwarding_of(in->snapshot)->is_marked_down &&
+				result == HTTP_LOCAL && cookie == HOP_COOKIE_NONE &&
+				hop_is_up_elsewhere(x, in, r);
 	return result;
 }
 

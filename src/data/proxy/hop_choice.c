@@ -155,3 +155,28 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 			 forwarding_is_behind_balancer(f, &r.arrival);
 	return choice;
 }
+
+bool hop_is_up_elsewhere(
+	struct http_exchange *x, struct match_input *in, const struct config_route *route)
+{
+	const struct forwarding *f = forwarding_of(in->snapshot);
+	const struct config_listener *l = http_exchange_listener(x);
+	const struct forwarding_listener *own = forwarding_own_listener(f, l->name);
+	uint64_t down[FORWARDING_NODES_MAX];
+	struct forwarding_request r = {.own = {in->snapshot, l, route, in}, .excluded = down};
+	char sni[HOSTNAME_SIZE];
+
+	r.arrival = arrival_of(x->conn, own, sni);
+	if (!own || !forwarding_is_marked(f, &r.arrival, own, in->host, true))
+		return false;
+	while (r.n_excluded < f->n_nodes) {
+		struct forwarding_choice other = forwarding_choose(f, &r);
+
+		if (!other.to || !other.is_usable)
+			return false;
+		if (forwarding_is_marked(f, &r.arrival, other.to, in->host, false))
+			return true;
+		down[r.n_excluded++] = other.to->node->id;
+	}
+	return false;
+}

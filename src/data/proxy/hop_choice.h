@@ -18,6 +18,11 @@ struct hop_choice {
 struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	const struct config_route *route, const uint64_t *tried, size_t n_tried);
 
+/* Tests whether the client's balancers mark this node as down, and as up another node that has a usable
+ * server for the request. A new connection would then not lead back here. */
+bool hop_is_up_elsewhere(
+	struct http_exchange *x, struct match_input *in, const struct config_route *route);
+
 enum hop_cookie { HOP_COOKIE_NONE, HOP_COOKIE_LOCAL, HOP_COOKIE_OTHER };
 
 /* Tests whether the request has a sticky cookie of this backend, and whether that names another node. */

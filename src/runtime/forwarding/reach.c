@@ -78,6 +78,24 @@ bool forwarding_is_behind_balancer(const struct forwarding *f, const struct forw
 	return false;
 }
 
+bool forwarding_is_marked(const struct forwarding *f, const struct forwarding_arrival *a,
+	const struct forwarding_listener *l, struct span host, bool is_down)
+{
+	bool has_front = false;
+
+	for (const struct forwarding_front *front = f->fronts; front; front = front->next) {
+		const struct forwarding_server *server;
+
+		if (!may_have_passed(front, a))
+			continue;
+		server = server_in(route_for(front, l->has_tls, host)->pool, l);
+		if (!server || !(server->flags & PASSTHROUGH_DOWN) == is_down)
+			return false;
+		has_front = true;
+	}
+	return has_front;
+}
+
 bool forwarding_is_spread(
 	const struct forwarding *f, const struct forwarding_listener *own, struct span name)
 {

@@ -22,6 +22,11 @@ const struct forwarding_listener *forwarding_own_listener(
 /* Tests whether the connection came through a balancer of the cluster. */
 bool forwarding_is_behind_balancer(const struct forwarding *f, const struct forwarding_arrival *a);
 
+/* Tests whether it did, and every balancer that it may have passed has a listener as a server for a
+ * normalized host, and marks it as down, or with `is_down` false as up. */
+bool forwarding_is_marked(const struct forwarding *f, const struct forwarding_arrival *a,
+	const struct forwarding_listener *l, struct span host, bool is_down);
+
 /* Tests whether balancers send the clients of an SNI name to a listener, and none keeps them there as
  * balance = "source" does. That is assumed of a balancer that does not announce its algorithm. */
 bool forwarding_is_spread(

@@ -222,6 +222,8 @@ static void read_pool(struct builder *b, const struct forwarding_node *balancer,
 		s->listener = find_server(b->table, balancer, &addrs.all[i]);
 		s->flags = servers.p[(i + 1) * SERVER_BYTES - 1];
 		ret->n += s->listener != NULL;
+		b->table->is_marked_down |=
+			s->listener && s->listener->node->is_self && s->flags & PASSTHROUGH_DOWN;
 	}
 }
 

@@ -23,7 +23,7 @@ enum { FORWARDING_READS_TERMS = 1 };
 /* The flags in ANNOUNCED_PART_PASSTHROUGH: of the listener, a backend, a server and a route. */
 enum { PASSTHROUGH_OPAQUE = 1 }; /* the SNI name alone does not decide where a client goes */
 enum { PASSTHROUGH_SENDS_PROXY = 1 };
-enum { PASSTHROUGH_READY = 1, PASSTHROUGH_DRAINED = 2 };
+enum { PASSTHROUGH_READY = 1, PASSTHROUGH_DRAINED = 2, PASSTHROUGH_DOWN = 4 };
 enum { PASSTHROUGH_RESTRICTED = 1 };
 /* Of a backend or a route: its algorithm is neither "source" nor "first". */
 enum { PASSTHROUGH_SPREADS = 2 };
@@ -75,7 +75,7 @@ struct forwarding_pool {
 	size_t n;
 	struct forwarding_server {
 		const struct forwarding_listener *listener;
-		uint8_t flags; /* PASSTHROUGH_READY or PASSTHROUGH_DRAINED; none in maintenance */
+		uint8_t flags; /* in maintenance, neither PASSTHROUGH_READY nor PASSTHROUGH_DRAINED */
 	} * servers;
 };
 
@@ -122,9 +122,10 @@ struct forwarding {
 	size_t n_listeners;
 	const struct forwarding_front *fronts;
 	struct config_index
-		conditions; /* those that only other nodes have; the digest is the scope */
-	bool is_contested;  /* one of the overlays has a contested route */
-	bool has_peers;	    /* another node that forwards has an HTTP listener */
+		conditions;  /* those that only other nodes have; the digest is the scope */
+	bool is_contested;   /* one of the overlays has a contested route */
+	bool has_peers;	     /* another node that forwards has an HTTP listener */
+	bool is_marked_down; /* a balancer's health check fails for one of this node's listeners */
 	uint32_t generation;
 	struct forwarding_overlay *overlays; /* by listener slot of that generation */
 	size_t n_overlays;

@@ -176,13 +176,14 @@ static void put_pool(struct wire_writer *w, const struct backend *b)
 	wire_put_u16(w, (uint16_t)b->n_servers);
 	for (size_t i = 0; i < b->n_servers; i++) {
 		const struct server *s = b->servers[i];
+		uint8_t down = server_is_up(s) ? 0 : PASSTHROUGH_DOWN;
 
 		put_ip(w, s->addr.family == AF_UNIX ? &unspecified : &s->addr);
 		wire_put_u16(w, s->addr.family == AF_UNIX ? 0 : s->addr.port);
 		if (s->admin == SERVER_READY && s->weight > 0)
-			wire_put_u8(w, PASSTHROUGH_READY);
+			wire_put_u8(w, PASSTHROUGH_READY | down);
 		else
-			wire_put_u8(w, s->admin == SERVER_MAINT ? 0 : PASSTHROUGH_DRAINED);
+			wire_put_u8(w, s->admin == SERVER_MAINT ? 0 : PASSTHROUGH_DRAINED | down);
 	}
 }
 

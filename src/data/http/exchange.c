@@ -14,7 +14,6 @@
 #include "data/http/offload.h"
 #include "data/http/origin.h"
 #include "data/http/respond.h"
-#include "data/http/retire.h"
 #include "data/http/sample.h"
 #include "data/http/split.h"
 #include "data/io/loop.h"

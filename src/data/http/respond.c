@@ -3,7 +3,7 @@
 #include "base/wire.h"
 #include "data/http/alt_svc.h"
 #include "data/http/chain.h"
-#include "data/http/retire.h"
+#include "data/http/misdirected.h"
 #include "data/io/loop.h"
 #include "data/io/tls.h"
 #include "http/status.h"

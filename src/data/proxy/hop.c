@@ -6,7 +6,7 @@
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/hop.h"
-#include "data/http/retire.h"
+#include "data/http/misdirected.h"
 #include "data/io/tls_hop.h"
 #include "data/proxy/attempt.h"
 #include "data/proxy/connection_auth.h"

@@ -16,9 +16,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
 
+import half_broken_configs as configs  # noqa: E402
 from half_broken_client import Request  # noqa: E402
 from half_broken_server import BROKEN_PAGE  # noqa: E402
-from half_broken_site import Site, prepare  # noqa: E402
+from half_broken_site import Site, keep_logs, prepare  # noqa: E402
 from process import DESCRIPTORS, Failure  # noqa: E402
 
 VERSION_OPTIONS = {"aegislb": "--version", "haproxy": "-v", "nginx": "-v", "caddy": "version"}
@@ -40,7 +41,7 @@ class Row:
         return self.layout == "single" or not is_tuned and (product == "aegislb" or self.layout == "leastconn")
 
     def goal_percent(self) -> int | None:
-        """Clients that are bound to their server have no goal, because they stay for 15 or 60 s."""
+        """Clients that are bound to their server have goals in seconds, which half_broken_pair.py measures."""
         if self.fault == "page":
             return 0
         if self.layout in CLUSTERS:
@@ -94,12 +95,11 @@ def evaluate(cell: Cell, requests: list[Request], repeated_posts: int) -> Result
 
 
 def start(site: Site, cell: Cell) -> None:
-    if cell.row.layout == "single":
-        site.start_single(cell.product, "tuned" if cell.is_tuned else "default")
-    elif cell.row.layout == "leastconn":
-        site.start_single(cell.product, "leastconn")
+    if cell.row.layout not in CLUSTERS:
+        settings = "leastconn" if cell.row.layout == "leastconn" else "tuned" if cell.is_tuned else "default"
+        site.start_single(cell.product, getattr(configs, cell.product)(settings))
     elif cell.row.layout == "pair":
-        site.start_pair()
+        site.start_pair(configs.pair_node(site.folder.parent))
     else:
         site.start_tiers("source" if cell.row.layout == "source" else "roundrobin")
 
@@ -110,13 +110,11 @@ def measure(cell: Cell, program: str, files: Path, options: argparse.Namespace) 
     try:
         with Site(folder, program, cell.row.fault) as site:
             start(site, cell)
-            return evaluate(cell, site.load(options.seed), site.repeated_posts())
+            return evaluate(cell, site.load("crowd", options.seed), site.repeated_posts())
     except (Failure, AssertionError, subprocess.TimeoutExpired) as failure:
         return Result(flaw=str(failure))
     finally:
-        if options.logs:
-            shutil.copytree(folder, options.logs / folder.name, dirs_exist_ok=True,
-                            ignore=shutil.ignore_patterns("socket", "state"))
+        keep_logs(folder, options.logs)
 
 
 def measure_all(cells: list[Cell], programs: dict[str, str], options: argparse.Namespace) -> dict[Cell, Result]:
@@ -170,22 +168,28 @@ def find_programs(products: list[str], aegislb: str) -> dict[str, str]:
     return programs
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, epilog="Rows: " + ", ".join(map(str, ROWS)))
+def parse_options(parser: argparse.ArgumentParser) -> argparse.Namespace:
+    """Adds the options that half_broken_pair.py has too, and prepares the process."""
     parser.add_argument("--aegislb", type=os.path.abspath, required=True, help="the program to measure")
-    parser.add_argument("--only", default="", help="a regular expression that selects rows by name")
-    parser.add_argument("--peers", default=",".join(VERSION_OPTIONS), help="the products to measure (%(default)s)")
-    parser.add_argument("--no-tuned", action="store_true", help="measure only the defaults")
+    parser.add_argument("--only", default="", help="a regular expression that selects measurements by name")
     parser.add_argument("--seed", type=int, default=1, help="for the requests' times, methods and pages (%(default)s)")
-    parser.add_argument("--jobs", type=int, default=6 * len(os.sched_getaffinity(0)),
-                        help=f"measurements at once; a cluster counts as {CLUSTER_COST} (%(default)s)")
     parser.add_argument("--logs", type=Path, metavar="DIR", help="keep configurations, logs and each request's result")
     options = parser.parse_args()
-    if unknown := set(options.peers.split(",")) - set(VERSION_OPTIONS):
-        parser.error(f"unknown peer {unknown.pop()}")
     if os.getuid() != 0:
         parser.error("network namespaces need root")
     resource.setrlimit(resource.RLIMIT_NOFILE, (DESCRIPTORS, DESCRIPTORS))
+    return options
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, epilog="Rows: " + ", ".join(map(str, ROWS)))
+    parser.add_argument("--peers", default=",".join(VERSION_OPTIONS), help="the products to measure (%(default)s)")
+    parser.add_argument("--no-tuned", action="store_true", help="measure only the defaults")
+    parser.add_argument("--jobs", type=int, default=6 * len(os.sched_getaffinity(0)),
+                        help=f"measurements at once; a cluster counts as {CLUSTER_COST} (%(default)s)")
+    options = parse_options(parser)
+    if unknown := set(options.peers.split(",")) - set(VERSION_OPTIONS):
+        parser.error(f"unknown peer {unknown.pop()}")
     programs = find_programs(options.peers.split(","), options.aegislb)
     cells = [Cell(row, product, is_tuned) for row in ROWS if re.search(options.only, str(row)) for product in programs
              for is_tuned in ([False] if options.no_tuned else [False, True]) if row.has(product, is_tuned)]

@@ -1,4 +1,4 @@
-"""The configurations of half_broken.py. A product's `settings` are "default", "leastconn" or "tuned"."""
+"""The configurations for half-broken servers. A product's `settings` are "default", "leastconn" or "tuned"."""
 
 from pathlib import Path
 
@@ -19,9 +19,9 @@ def aegislb(settings: str) -> str:
         backends = ({{ name = "app"; servers = [{servers}]; {backend} }});"""
 
 
-def haproxy(settings: str) -> str:
-    """HAProxy has no default timeouts. These are from Debian's haproxy.cfg."""
-    backend = {"default": "", "leastconn": "balance leastconn", "tuned": """
+def haproxy(settings: str, servers: list[str] = SERVERS) -> str:
+    """HAProxy has no default timeouts. These are from Debian's haproxy.cfg. "httpchk" adds only an HTTP check."""
+    backend = {"default": "", "httpchk": "option httpchk GET /", "leastconn": "balance leastconn", "tuned": """
         balance leastconn
         timeout server 2s
         option httpchk GET /health
@@ -40,7 +40,7 @@ def haproxy(settings: str) -> str:
     listen app
         bind :80
         {backend}
-""" + "".join(f"        server s{number} {server} check\n" for number, server in enumerate(SERVERS))
+""" + "".join(f"        server s{number} {server} check\n" for number, server in enumerate(servers))
 
 
 def nginx(settings: str) -> str:
@@ -90,7 +90,7 @@ def passthrough_balancer(files: Path, balance: str) -> str:
         listeners = ({{ name = "https"; mode = "passthrough"; bind = "*:443";
             timeouts = {{ hello = "5s"; connect = "2s"; idle = "1h"; half_close = "30s"; }};
             routes = ({{ sni = "{HOST}"; backend = "nodes"; balance = "{balance}"; }}); }});
-        backends = ({{ name = "nodes"; members = "websecure"; proxy_protocol = "v2"; retries = 2;
+        backends = ({{ name = "nodes"; members = "https"; proxy_protocol = "v2"; retries = 2;
             health = {{ type = "https"; path = "/health"; host = "{HOST}"; expect = ["200-299"];
                        interval = "5s"; timeout = "2s"; fall = 3; rise = 2; }}; }});"""
 
@@ -98,7 +98,7 @@ def passthrough_balancer(files: Path, balance: str) -> str:
 def terminating_node(files: Path, listener: str = "", vips: str = "") -> str:
     """Follows etc/backend-node.conf, for an application with the default check."""
     return cluster(files, f'tls_keys = "{files}/tls.key"; {vips}') + f"""
-        listeners = ({{ name = "websecure"; mode = "http"; bind = "*:443"; {listener}
+        listeners = ({{ name = "https"; mode = "http"; bind = "*:443"; {listener}
             tls = {{ certificates = ["{files}/site.pem"]; session_tickets = "cluster"; }};
             timeouts = {{ request = "10s"; idle = "60s"; response = "10m"; silence = "1h"; tunnel = "1h"; }};
             routes = ({{ host = "{HOST}"; backend = "app"; }},
@@ -112,3 +112,14 @@ def backend_node(files: Path) -> str:
 
 def pair_node(files: Path) -> str:
     return terminating_node(files, vips=f'vips = ({{ address = "{VIP}/24"; }});')
+
+
+def two_servers(keys: str) -> str:
+    return f'sites = ({{ host = "http://{HOST}"; servers = ["{SERVERS[0]}", "{SERVERS[1]}"]; {keys} }});'
+
+
+def readme_pair_node(files: Path, keys: str) -> str:
+    """Follows the README, with a certificate from a file."""
+    return cluster(files, f'tls_keys = "{files}/tls.key"; vips = ({{ address = "{VIP}/24"; }});') + f"""
+        listeners = ({{ name = "https"; tls = {{ certificates = ["{files}/site.pem"]; }}; }});
+        sites = ({{ host = "{HOST}"; servers = ["{SERVERS[0]}"]; restart_wait = "60s"; {keys} }});"""

@@ -1,9 +1,10 @@
-"""The machines and processes of one measurement of half_broken.py."""
+"""The machines and processes of one measurement of half_broken.py or half_broken_pair.py."""
 
 import collections
 import contextlib
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -83,10 +84,10 @@ class Site(contextlib.ExitStack):
             s.settimeout(1)
             return s.connect_ex(self.address) == 0
 
-    def start_single(self, product: str, settings: str) -> None:
+    def start_single(self, product: str, text: str, servers: int = len(configs.PORTS)) -> None:
         self.connect("proxy")
-        self.start_servers([("proxy", port) for port in configs.PORTS])
-        self.start_proxy("proxy", product, getattr(configs, product)(settings))
+        self.start_servers([("proxy", port) for port in configs.PORTS[:servers]])
+        self.start_proxy("proxy", product, text)
         self.wait(self.is_listening, product)
 
     def start_cluster(self, texts: dict[str, str]) -> None:
@@ -94,7 +95,7 @@ class Site(contextlib.ExitStack):
         self.start_servers([(name, configs.PORTS[0]) for name in ("node-1", "node-2")])
         for name, text in texts.items():
             self.start_proxy(name, "aegislb", text)
-        self.wait(lambda: all(self.ask(name, "show services").count("(websecure): serving") == 2 for name in texts),
+        self.wait(lambda: all(self.ask(name, "show services").count("(https): serving") == 2 for name in texts),
                   "the announcements")
 
     def start_tiers(self, balance: str) -> None:
@@ -104,20 +105,21 @@ class Site(contextlib.ExitStack):
         self.wait(lambda: [server["state"].lower() for server in json.loads(self.ask("balancer", "show health json"))]
                   == ["up"] * 2, "both nodes to be up")
 
-    def start_pair(self) -> None:
-        node, self.address = configs.pair_node(self.folder.parent), (configs.VIP, 443)
+    def start_pair(self, node: str) -> None:
+        self.address = (configs.VIP, 443)
         self.start_cluster({"node-1": node, "node-2": node})
         self.wait(self.is_listening, "the VIP")
         owner = self.wait(lambda: json.loads(self.ask("node-1", "show cluster json"))["vips"][0]["owner"], "its owner")
         if owner == "node-2":
             self.servers.reverse()
 
-    def load(self, seed: int) -> list[client.Request]:
+    def load(self, name: str, seed: int) -> list[client.Request]:
         victims = self.servers if self.fault == "page" else self.servers[:1]
         number = signal.SIGSTOP if self.fault == "hang" else signal.SIGUSR1
-        process = self.spawn("client", "client", sys.executable, "-BS", HERE / "half_broken_client.py", *self.address,
-                             seed, int(number), *(server.pid for server in victims))
-        process.exit_status(START_S + client.WARM_UP_S + client.FAULT_S + client.PATIENCE_S)
+        process = self.spawn("client", "client", sys.executable, "-BS", HERE / "half_broken_client.py", name,
+                             *self.address, seed, int(number), *(server.pid for server in victims))
+        load = client.LOADS[name]
+        process.exit_status(START_S + load.warm_up_s + load.fault_s + load.patience_s)
         self.check_processes()
         return [client.Request(**json.loads(line)) for line in process.log().splitlines()]
 
@@ -129,6 +131,12 @@ class Site(contextlib.ExitStack):
         self.wait(lambda: not any(server.running() for server in self.servers), "the servers to exit")
         lines = collections.Counter(line for server in self.servers for line in server.log().splitlines())
         return sum(count > 1 for line, count in lines.items() if line.startswith("POST "))
+
+
+def keep_logs(folder: Path, logs: Path | None) -> None:
+    if logs:
+        shutil.copytree(folder, logs / folder.name, dirs_exist_ok=True,
+                        ignore=shutil.ignore_patterns("socket", "state"))
 
 
 def prepare(files: Path, aegislb: str) -> None:

@@ -25,8 +25,11 @@ tests_bench_forge_LDADD = lib/libbase.a
 # BENCH adds options: make bench BENCH='--only W1,W3 --peers floor,haproxy,aegislb --calls --json bench.json'
 run_bench = $(PYTHON3) -B $(srcdir)/tests/bench/bench.py --aegislb '$(abs_builddir)/aegislb' \
 	--programs '$(abs_builddir)/tests/bench'
+run_bench_pair = $(PYTHON3) -B $(srcdir)/tests/bench/half_broken_pair.py --aegislb '$(abs_builddir)/aegislb'
+# The table of bench-pair needs root, and does not take the options of bench.py.
 bench: all $(bench_programs)
 	$(run_bench) $(BENCH)
+	set -- $(BENCH); if [ $$# -eq 0 ] && [ "$$(id -u)" -eq 0 ]; then $(run_bench_pair); fi
 # Writes the full output to bench-report.md. Results for the same binary are reused from bench-kept.json.
 bench-report: all $(bench_programs)
 	$(run_bench) --rounds 15 --size 0.3 --calls --profile --keep bench-kept.json \
@@ -60,6 +63,9 @@ bench-mirror-speed: all tests/bench/line
 # Failed requests while a server is half broken, beside HAProxy, nginx and Caddy
 bench-half-broken: all
 	$(PYTHON3) -B $(srcdir)/tests/bench/half_broken.py --aegislb '$(abs_builddir)/aegislb' $(BENCH)
+# Lost requests while one copy of an application is broken, in a pair and beside HAProxy
+bench-pair: all
+	$(run_bench_pair) $(BENCH)
 # Failed requests while an application restarts, beside Traefik and Caddy
 bench-restart: all
 	$(PYTHON3) -B $(srcdir)/tests/bench/restart.py --aegislb '$(abs_builddir)/aegislb' $(BENCH)
@@ -79,14 +85,14 @@ EXTRA_DIST += tests/bench/static_files.py
 # Lookups in long `allow` and `deny` lists
 bench-networks: tests/bench/networks
 	tests/bench/networks
-.PHONY: bench bench-networks bench-sites bench-report bench-quick bench-instructions bench-cluster bench-mirror bench-mirror-speed bench-distance bench-page-load bench-half-broken bench-restart
+.PHONY: bench bench-networks bench-sites bench-report bench-quick bench-instructions bench-cluster bench-mirror bench-mirror-speed bench-distance bench-page-load bench-half-broken bench-pair bench-restart
 
 EXTRA_DIST += tests/bench/README tests/bench/bench.py tests/bench/cluster.py tests/bench/cluster_table.py tests/bench/growth.py tests/bench/measure.py tests/bench/peers.py \
 	tests/bench/features.py tests/bench/instructions.py tests/bench/process.py tests/bench/report.py tests/bench/rivals.py tests/bench/watch.py tests/bench/workloads.py \
 	tests/bench/browser.py tests/bench/http_clients.py tests/bench/http_measure.py tests/bench/idle_clients.py tests/bench/traefik.py \
 	tests/bench/distance.py tests/bench/distance_clients.py tests/bench/distance_site.py \
 	tests/bench/page_load.py tests/bench/page_load_client.py \
-	tests/bench/half_broken.py tests/bench/half_broken_client.py tests/bench/half_broken_configs.py \
+	tests/bench/half_broken.py tests/bench/half_broken_client.py tests/bench/half_broken_configs.py tests/bench/half_broken_pair.py \
 	tests/bench/half_broken_server.py tests/bench/half_broken_site.py tests/bench/many_sites.py tests/bench/sandbox.py \
 	tests/bench/restart.py tests/bench/restart_app.py tests/bench/restart_configs.py \
 	tests/bench/forwarding.py tests/bench/http3.py tests/bench/large_sites.py tests/bench/mirror.py tests/bench/mirror_speed.py tests/bench/verdicts.py tests/bench/RESULTS.md

@@ -26,6 +26,8 @@ struct config_alert_target {
 	uint64_t stamp;	  /* config_alert_stamp() before the files were read */
 };
 
+enum { CONFIG_ALERTS_DOWN_FOR_MS = 120000 }; /* the default */
+
 struct config_alerts {
 	uint64_t down_for_ms, up_for_ms;
 	const struct config_alert_target *targets;

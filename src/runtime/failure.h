@@ -70,11 +70,13 @@ struct failure {
 	char cause[24]; /* as in the access log */
 	char listener[48];
 	char backend[64];
-	char key[28];	 /* the configuration key that ended it, if the cause has several */
-	uint16_t status; /* 0: no response */
-	bool is_named;	 /* a route has exactly this host, so the client has not invented it */
-	bool is_test;	 /* a member's test request */
-	char value[16];	 /* of `key` */
+	char key[28];	     /* the configuration key that ended it, if the cause has several */
+	uint16_t status;     /* 0: no response */
+	bool is_named;	     /* a route has exactly this host, so the client has not invented it */
+	bool is_test;	     /* a member's test request */
+	bool is_root;	     /* a GET or HEAD of "/" without a query; nodes do not exchange it */
+	bool is_maintenance; /* the server has sent 503 with Retry-After; not exchanged either */
+	char value[16];	     /* of `key` */
 	char detail[100];
 	char server[ADDR_TEXT_MAX];
 	struct failure_clue clue;

@@ -164,6 +164,26 @@ static bool explain_own(const struct unknown *u)
 	return true;
 }
 
+#define NOT_FORWARDED                                                                              \
+	"TCP and passthrough connections are not forwarded between nodes, so list the machine's "  \
+	"address in servers instead of 127.0.0.1, and make the service listen on it"
+
+/* No place for `nodes` helps a listener that is not in HTTP mode. Only its tables refuse the keys of HTTP. */
+static bool explain_nodes(const struct unknown *u, const struct config_key *keys)
+{
+	if (!text_eq(u->name, "nodes"))
+		return false;
+	while (keys->name && keys->type != CONFIG_HTTP)
+		keys++;
+	if (keys->name)
+		report(u, "servers = [\"192.0.2.11:2222\"];", "remove it: " NOT_FORWARDED);
+	else if (u->group == keydoc_find("backends"))
+		report(u, NULL, "for HTTP, it belongs on the site or route; " NOT_FORWARDED);
+	else
+		return false;
+	return true;
+}
+
 static struct config_way way_to(const struct unknown *u, const struct keydoc_synonym *row)
 {
 	return row->path ? config_way_to(&u->path, keydoc_find(row->path))
@@ -329,8 +349,9 @@ void config_refuse_unknown(
 	u.path = config_key_path(config_setting_parent(s));
 	u.group = config_key_above(&u.path, 0);
 	u.known = names_of(u.group, keys);
-	if (!explain_own(&u) && !explain_synonym(&u) && !explain_typo(&u, 1) &&
-		!explain_misplaced(&u) && !explain_joined(&u) && !explain_typo(&u, UINT_MAX))
+	if (!explain_nodes(&u, keys) && !explain_own(&u) && !explain_synonym(&u) &&
+		!explain_typo(&u, 1) && !explain_misplaced(&u) && !explain_joined(&u) &&
+		!explain_typo(&u, UINT_MAX))
 		list_keys(&u);
 }
 

@@ -12,7 +12,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-enum { SECRET_MAX = 2048, WORD_MAX = 512, DOWN_FOR_MS = 120000, UP_FOR_MS = 30000 };
+enum { SECRET_MAX = 2048, WORD_MAX = 512, UP_FOR_MS = 30000 };
 
 #define SECRET_EXPECTED "a readable file with one line of 1 to 2048 bytes"
 #define URL_EXPECTED                                                                               \
@@ -336,7 +336,8 @@ void config_read_alerts(struct config_reader *r, const config_setting_t *s, void
 {
 	struct config_alerts *alerts = to;
 
-	*alerts = (struct config_alerts){.down_for_ms = DOWN_FOR_MS, .up_for_ms = CONFIG_UNSET};
+	*alerts = (struct config_alerts){
+		.down_for_ms = CONFIG_ALERTS_DOWN_FOR_MS, .up_for_ms = CONFIG_UNSET};
 	config_read_group(r, s, alerts_keys, alerts);
 	if (alerts->up_for_ms == CONFIG_UNSET)
 		alerts->up_for_ms =

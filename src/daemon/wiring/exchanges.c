@@ -2,7 +2,8 @@
 #include "control/monitoring/exchanges/exchanges.h"
 #include "daemon/wiring/subsystem.h"
 
-SUBSYSTEM_OPEN(exchanges, s->base, s->process, s->servers, s->cluster, s->failures);
+SUBSYSTEM_OPEN(
+	exchanges, s->base, s->process, s->servers, s->cluster, s->failures, s->workers, s->alerts);
 SUBSYSTEM_HOOK(tick, exchanges_tick, exchanges);
 SUBSYSTEM_PROBLEMS(problems, exchanges_problems, exchanges);
 SUBSYSTEM_FREE(exchanges);

@@ -64,6 +64,7 @@ static void dispatch(const struct subsystems *s, struct worker_event *r, struct 
 		break;
 	case WORKER_EVENT_FAILED_REQUESTS:
 		failures_on_report(s->failures, r->items.failed, r->n);
+		exchanges_on_failures(s->exchanges, r->items.failed, r->n);
 		break;
 	case WORKER_EVENT_SAMPLES:
 		exchanges_on_samples(s->exchanges, r->items.samples, r->n);

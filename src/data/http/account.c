@@ -248,6 +248,8 @@ void http_account_request(struct http_exchange *x, struct span bytes)
 	counter_add(&listener_of(x->conn)->requests, 1);
 	keep_host(x);
 	x->is_test = is_member_test(x, bytes);
+	x->is_root = (x->request.method == HTTP_GET || x->request.method == HTTP_HEAD) &&
+		     span_eq(x->request.path, span_str("/")) && x->request.query.n == 0;
 	if (!x->conn->link.tls) /* the header is gone when a sample needs it */
 		x->claims_https =
 			http_is(header_of(&x->head, bytes, HTTP_X_FORWARDED_PROTO), "https");

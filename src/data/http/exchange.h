@@ -89,16 +89,18 @@ struct http_exchange {
 	uint64_t bytes_in, bytes_out;
 	uint32_t connect_us, first_byte_us; /* since `started`; 0: no server has got that far */
 	struct assignment assigned;
-	uint16_t listener;  /* the slot; the connection's, except after http_offload_enter() */
-	int16_t route;	    /* in its generation */
-	pin_t pin;	    /* its generation has both listeners; see reload.h */
-	uint16_t status;    /* 0: no response yet */
-	uint8_t reason;	    /* enum end_reason */
-	bool has_expect;    /* the head has Expect: 100-continue, even without a body */
-	bool is_request;    /* the head was parsed */
-	bool is_test;	    /* a member's test request */
-	bool closes;	    /* close the connection after the response */
-	bool has_open_body; /* the protocol signals the end of the body */
+	uint16_t listener;   /* the slot; the connection's, except after http_offload_enter() */
+	int16_t route;	     /* in its generation */
+	pin_t pin;	     /* its generation has both listeners; see reload.h */
+	uint16_t status;     /* 0: no response yet */
+	uint8_t reason;	     /* enum end_reason */
+	bool has_expect;     /* the head has Expect: 100-continue, even without a body */
+	bool is_request;     /* the head was parsed */
+	bool is_test;	     /* a member's test request */
+	bool is_root;	     /* a GET or HEAD of "/" without a query */
+	bool is_maintenance; /* the server's response is a 503 with Retry-After */
+	bool closes;	     /* close the connection after the response */
+	bool has_open_body;  /* the protocol signals the end of the body */
 
 	/* Middleware */
 	struct http_chain_run *chain; /* NULL: the route has none */

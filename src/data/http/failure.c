@@ -135,6 +135,8 @@ void http_failure_of_exchange(struct http_exchange *x)
 		.listener = l,
 		.route = route,
 		.detail = x->why,
+		.is_root = x->is_request && x->is_root,
+		.is_maintenance = x->is_maintenance,
 		.is_test = x->is_request && x->is_test && addr_ip_eq(&x->client, &x->conn->client)};
 	char url[sizeof(((struct failure *)0)->detail)];
 	const struct snapshot_server *server;

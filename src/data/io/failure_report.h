@@ -34,7 +34,7 @@ struct failure_facts {
 	struct failure_clue clue;
 	const struct addr *peer;       /* of a request's connection; NULL without a request */
 	const char *forwarding_header; /* its name; "" if there are several, NULL if none */
-	bool is_test;
+	bool is_test, is_root, is_maintenance;
 };
 
 void failure_report_init(struct loop *loop);

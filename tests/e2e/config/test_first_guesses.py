@@ -167,6 +167,17 @@ def test_a_tcp_listener_on_the_port_of_the_sites_needs_another(check):
     assert error.endswith('use another port. Example: bind = ["*:8443"];')
 
 
+@pytest.mark.parametrize("listener, backend", [
+    ('mode = "tcp"; default_backend = "ssh"; NODES', ""), ('mode = "tcp"; default_backend = "ssh";', "NODES"),
+    ('routes = ( { sni = ["example.com"]; backend = "ssh"; NODES } );', "")])
+def test_nodes_outside_http_leads_to_the_address_of_the_machine(check, listener, backend):
+    text = f"""listeners = ( {{ name = "ssh"; bind = 2222; {listener} }} );
+        backends = ( {{ name = "ssh"; servers = ["127.0.0.1:22"]; {backend} }} );"""
+    [error] = check(text.replace("NODES", 'nodes = ["lb-01"];'))
+    assert "list the machine's address in servers" in error
+    assert check(text.replace("NODES", "").replace("127.0.0.1", "192.0.2.11")) == []
+
+
 def test_a_star_as_host_leads_to_a_site_without_host(check):
     [error] = check(file('host = "*";'))
     assert error.endswith("to match any host, remove this key")

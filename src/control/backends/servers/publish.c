@@ -1,5 +1,6 @@
 /* Decides when the workers get a new snapshot, and closes connections only after they have it. */
 #include "control/backends/servers/order.h"
+#include "control/backends/servers/outage_events.h"
 #include "control/backends/servers/snapshot_build_internal.h"
 #include "control/backends/servers/table_internal.h"
 #include "control/core/timer.h"
@@ -75,6 +76,7 @@ bool servers_publish(struct servers *s, struct mono now)
 				    "memory is available");
 	s->publish_again = !ok;
 	close_deferred(s);
+	servers_report_outages(s, false, now);
 	return ok;
 }
 

@@ -152,27 +152,16 @@ uint64_t backend_unready_us(const struct backend *b, struct mono now)
 	       (b->restart.state == RESTART_NONE ? 0 : mono_diff_us(b->restart.unready_since, now));
 }
 
-static double seconds(struct mono from, struct mono to)
+static void log_change(struct servers *s, struct backend *b, struct mono now)
 {
-	return (double)mono_diff_us(from, to) / 1e6;
-}
-
-static void log_change(struct servers *s, const struct backend *b, struct mono now)
-{
+	b->news.is_restart_due = b->news.has_told_restart = false;
 	if (is_stopping(s, b) || b->conf->is_unconfirmed)
 		return;
-	if (b->restart.state == RESTART_WAITING)
-		servers_announce(s, LOG_LEVEL_NOTICE,
-			"%s has no ready server: HTTP requests wait for up to %.1f s",
-			b->conf->name, seconds(now, deadline_of(b)));
-	else if (b->restart.state == RESTART_NONE)
+	if (b->restart.state == RESTART_NONE)
 		servers_announce(s, LOG_LEVEL_NOTICE, "%s has a ready server after %.1f s",
-			b->conf->name, seconds(b->restart.unready_since, now));
+			b->conf->name, (double)mono_diff_us(b->restart.unready_since, now) / 1e6);
 	else
-		servers_announce(s, LOG_LEVEL_WARNING,
-			"%s has not recovered within restart_wait: requests no longer wait; check "
-			"the application's log",
-			b->conf->name);
+		b->news.is_restart_due = true;
 }
 
 /* The released requests must not reach a sibling that is still starting. */
@@ -195,6 +184,7 @@ void servers_update_restart(struct servers *s, struct backend *b, struct mono no
 
 	if (!backend_has_restart_wait(b)) {
 		b->restart = (struct backend_restart){0};
+		b->news.is_restart_due = b->news.has_told_restart = false;
 		return;
 	}
 	note_recovery(s, b, now);

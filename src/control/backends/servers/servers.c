@@ -1,6 +1,7 @@
 #include "control/backends/servers/servers.h"
 
 #include "control/backends/servers/order.h"
+#include "control/backends/servers/outage_events.h"
 #include "control/backends/servers/restart.h"
 #include "control/backends/servers/snapshot_build_internal.h"
 #include "control/backends/servers/table_internal.h"
@@ -49,48 +50,6 @@ static const char *describe_remaining(const struct backend *b, char buf[LEFT_MAX
 
 /* --- the state of a backend --- */
 
-static bool has_unresolved(const struct backend *b)
-{
-	for (size_t i = 0; i < b->n_servers; i++)
-		if (b->servers[i]->unresolved && !b->servers[i]->member)
-			return true;
-	return false;
-}
-
-static void log_backend_down(struct servers *s, const struct backend *b)
-{
-	if (b->restart.state == RESTART_WAITING)
-		servers_announce(s, LOG_LEVEL_WARNING,
-			"%s has no server left: HTTP requests wait for one; \"show health\" shows "
-			"why each is down",
-			b->conf->name);
-	else if (b->failing_open)
-		servers_announce(s, LOG_LEVEL_WARNING,
-			"%s has no server left: trying all servers not in maintenance or drain "
-			"anyway; \"show health\" shows why each is down",
-			b->conf->name);
-	else if (b->conf->on_all_down == ALL_DOWN_REFUSE)
-		servers_announce(s, LOG_LEVEL_WARNING,
-			"%s has no server left: its clients are refused; \"show health\" shows why "
-			"each is down",
-			b->conf->name);
-	else if (b->n_servers == 0)
-		servers_announce(s, LOG_LEVEL_WARNING,
-			"%s has no server left: its clients are refused; it has no servers at "
-			"present",
-			b->conf->name);
-	else if (has_unresolved(b))
-		servers_announce(s, LOG_LEVEL_WARNING,
-			"%s has no server left: its clients are refused; \"show dns\" lists the "
-			"names that do not resolve",
-			b->conf->name);
-	else
-		servers_announce(s, LOG_LEVEL_WARNING,
-			"%s has no server left: its clients are refused; make one ready: "
-			"\"set server %s/NAME state ready\", or give it a weight",
-			b->conf->name, b->conf->name);
-}
-
 static void update_availability(struct servers *s, struct backend *b, struct mono now)
 {
 	enum backend_choice choice = snapshot_choice(b);
@@ -103,6 +62,7 @@ static void update_availability(struct servers *s, struct backend *b, struct mon
 	if (is_up && !was_up) {
 		b->down_total_us += mono_diff_us(b->down_since, now);
 		b->down_since = (struct mono){0};
+		b->news.is_down_due = b->news.has_told_down = false;
 		if (!b->conf->elsewhere && b->times_down > 0)
 			servers_announce(
 				s, LOG_LEVEL_NOTICE, "%s has a server again", b->conf->name);
@@ -110,11 +70,10 @@ static void update_availability(struct servers *s, struct backend *b, struct mon
 		b->down_since = now;
 		if (b->conf->is_unconfirmed) /* discovery reports an engine that does not respond */
 			return;
-		if (b->times_down++ > 0 || !b->conf->members || b->n_servers > 0)
-			log_backend_down(
-				s, b); /* at the start, the members are added a moment later */
+		/* At the start, the members are added a moment later. */
+		b->news.is_down_due = b->times_down++ > 0 || !b->conf->members || b->n_servers > 0;
 	} else if (!is_up && b->failing_open != was_open) {
-		log_backend_down(s, b);
+		b->news.is_down_due = true;
 	}
 }
 
@@ -610,5 +569,7 @@ void servers_tick(struct servers *s, struct mono now)
 			grown |= grow(s->backends[i]->servers[k], now);
 	if (grown || s->is_pending || s->publish_again)
 		servers_publish(s, now);
+	if (!s->held)
+		servers_report_outages(s, true, now);
 	server_table_tick(s);
 }

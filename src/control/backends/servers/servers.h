@@ -196,6 +196,11 @@ struct backend {
 		uint64_t responses;    /* of its servers, at ready_since */
 		uint8_t doubts_ended;  /* wraps around */
 	} restart;
+	struct backend_news {			      /* see outage_events.h */
+		bool is_restart_due, is_down_due;     /* these events are still to be written */
+		bool has_told_restart, has_told_down; /* about the current outage */
+		bool is_forwarded;		      /* according to the last event */
+	} news;
 };
 
 struct servers;

@@ -126,7 +126,7 @@ void server_end_wait(struct server *srv);
 /* Begins that wait if the result shows that the server has gone away. Returns whether it did. */
 bool server_await_after(const struct servers *s, struct server *srv, const struct check_result *r);
 
-/* Recomputes b->restart and logs a change. */
+/* Recomputes b->restart. A change becomes an event. */
 void servers_update_restart(struct servers *s, struct backend *b, struct mono now);
 
 /* Publishes a snapshot now. Returns false if out of memory; servers_tick() then retries. */

@@ -38,6 +38,11 @@ bool alerts_may_act(const struct alerts *a)
 	       mono_reached(a->now, a->settled_at);
 }
 
+uint64_t alerts_down_for_ms(const struct alerts *a)
+{
+	return a->policy.n_targets > 0 ? a->policy.down_for_ms : CONFIG_ALERTS_DOWN_FOR_MS;
+}
+
 /* Pauses after a member joins or this node stalls. Pauses never follow each other directly, so
  * that a flapping member cannot silence the cluster. */
 static void wait_for_replication(struct alerts *a, struct mono now)

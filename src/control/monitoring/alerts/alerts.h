@@ -12,6 +12,8 @@
 #include "control/core/process.h"
 #include "control/monitoring/alerts/notice.h"
 
+#define ALERTS_BACKEND_FAILING "backend_failing"
+
 struct alerts;
 
 struct alerts_deps {
@@ -44,6 +46,11 @@ void alerts_tick(struct alerts *a, struct mono now);
 void alerts_raise(struct alerts *a, const char *kind, const char *subject,
 	enum alert_severity severity, const char *text);
 void alerts_clear(struct alerts *a, const char *kind, const char *subject, const char *text);
+
+/* Returns the alerts.down_for in force, which may be another member's or the default. */
+uint64_t alerts_down_for_ms(const struct alerts *a);
+
+bool alerts_is_firing(const struct alerts *a, const char *kind, const char *subject);
 
 /* Iterates over the cluster's firing alerts. Start with *cursor = 0. */
 bool alerts_next_firing(const struct alerts *a, size_t *cursor, struct notice *ret);

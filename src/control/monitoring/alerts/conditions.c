@@ -71,6 +71,11 @@ bool conditions_find(
 	return last.exists;
 }
 
+bool alerts_is_firing(const struct alerts *a, const char *kind, const char *subject)
+{
+	return read_announced(a, key_of(kind, subject)).firing;
+}
+
 bool alerts_next_firing(const struct alerts *a, size_t *cursor, struct notice *ret)
 {
 	struct item item;
@@ -176,6 +181,8 @@ void conditions_list(struct alerts *a, const struct problem *p, const char *text
 		.severity = severity,
 		.is_daily = text_eq(p->alert, ALERTS_CERTIFICATE),
 		.delay_ms = a->policy.down_for_ms > min_ms ? a->policy.down_for_ms : min_ms};
+	if (text_eq(p->alert, ALERTS_BACKEND_FAILING)) /* it is listed only after down_for */
+		w->finding.delay_ms = 0;
 	snprintf(whole, sizeof(whole), "%s: %s", w->subject, text);
 	shorten_copy(w->finding.text, sizeof(w->finding.text), span_str(whole));
 }
@@ -240,10 +247,12 @@ void conditions_update(struct alerts *a)
 		struct watch *w = container_of(it, struct watch, node);
 		enum verdict verdict;
 
-		/* A restart often fixes a problem, so an alert of the previous process can recover too. */
+		/* A restart often fixes a problem, so an alert of the previous process can recover too.
+		 * A failing backend also recovers when its node dies, and another one serves the visitors. */
 		if (!detect_assess(a, w->kind, w->subject, &w->finding) &&
 			w->finding.verdict == VERDICT_ABSENT)
-			w->is_listed = was_announced_here(a, w->key);
+			w->is_listed = was_announced_here(a, w->key) ||
+				       text_eq(w->kind, ALERTS_BACKEND_FAILING);
 		verdict = w->finding.verdict;
 		if (verdict != VERDICT_BAD && !read_announced(a, w->key).firing) {
 			free_watch(a, w);

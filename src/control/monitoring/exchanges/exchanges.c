@@ -227,6 +227,7 @@ void exchanges_on_samples(struct exchanges *e, const struct sample *all, size_t 
 void exchanges_tick(struct exchanges *e)
 {
 	start_next_test(e, false);
+	failing_tick(e);
 	exchanges_publish(e);
 }
 
@@ -239,8 +240,10 @@ struct exchanges *exchanges_new(const struct exchanges_deps *deps)
 {
 	struct exchanges *e = calloc(1, sizeof(*e));
 
-	if (e)
-		e->deps = *deps;
+	if (!e)
+		return NULL;
+	e->deps = *deps;
+	list_init(&e->failing);
 	return e;
 }
 
@@ -250,5 +253,6 @@ void exchanges_free(struct exchanges *e)
 		return;
 	site_test_free(e->test);
 	exchange_table_release(&e->table);
+	failing_release(e);
 	free(e);
 }

@@ -1,14 +1,28 @@
-/* Shared by the tests of suspected hosts (exchanges.c) and their report (problems.c). */
+/* Shared by the tests of suspected hosts (exchanges.c), the failing backends (failing.c) and their report (problems.c). */
 #ifndef CONTROL_MONITORING_EXCHANGES_INTERNAL_H
 #define CONTROL_MONITORING_EXCHANGES_INTERNAL_H
 
+#include "base/list.h"
+#include "control/monitoring/exchanges/error_run.h"
 #include "control/monitoring/exchanges/exchanges.h"
 
 enum { STREAK_MIN = 5 };
 
+/* A backend with recent failures. */
+struct failing {
+	struct list link;
+	struct error_run run;
+	struct failure last;	/* of a host that a route names, if there is one */
+	uint64_t served;	/* the backend's counter at the last tick */
+	struct mono held_until; /* until then, an outage explains the failures */
+	uint16_t slot;
+	char backend[];
+};
+
 struct exchanges {
 	struct exchanges_deps deps;
 	struct exchange_table table;
+	struct list failing;
 
 	/* One test runs at a time. Its site may leave the table meanwhile. */
 	struct site_test *test;
@@ -29,6 +43,9 @@ static inline bool site_is_known(const struct site *site)
 {
 	return site->is_named || site->succeeded.ms != 0;
 }
+
+void failing_tick(struct exchanges *e);
+void failing_release(struct exchanges *e);
 
 /* Publishes this node's broken hosts as a record. */
 void exchanges_publish(const struct exchanges *e);

@@ -2,9 +2,11 @@
 #include "control/monitoring/exchanges/internal.h"
 
 #include "control/cluster/cluster.h"
+#include "control/monitoring/alerts/alerts.h"
 #include "control/monitoring/exchanges/record.h"
 #include "control/monitoring/site_test/page.h"
 
+#include <inttypes.h>
 #include <jansson.h>
 
 PROBLEM_KIND(host_broken, PROBLEM_CRITICAL,
@@ -12,6 +14,11 @@ PROBLEM_KIND(host_broken, PROBLEM_CRITICAL,
 	"loop](monitoring.md#broken-hosts). A notice until the node has confirmed the "
 	"fault.",
 	"Run `diagnose HOST`.");
+PROBLEM_KIND(backend_failing, PROBLEM_CRITICAL,
+	"More than 10 % of a backend's HTTP requests have [kept "
+	"failing](monitoring.md#failing-sites) for `alerts.down_for`, for two clients or on `/`. "
+	"On the other members, its subject is the host.",
+	"Run `diagnose HOST`, and check the service's log.", .alert = ALERTS_BACKEND_FAILING);
 PROBLEM_KIND(websockets_refused, PROBLEM_NOTICE,
 	"The application refuses every WebSocket from its own pages. Expired sessions cause that "
 	"too.",
@@ -66,6 +73,12 @@ static bool is_broken(const struct exchanges *e, const struct site *site, struct
 	return true;
 }
 
+/* A request over HTTP/1.0 may have no host. */
+static const char *host_of(const struct failing *f)
+{
+	return f->last.host[0] ? f->last.host : "localhost";
+}
+
 void exchanges_publish(const struct exchanges *e)
 {
 	uint8_t bytes[CLUSTER_VALUE_MAX];
@@ -75,6 +88,14 @@ void exchanges_publish(const struct exchanges *e)
 	if (e->deps.process->phase != PROCESS_SERVING)
 		return;
 	wire_put_u8(&w, BROKEN_HOSTS_VERSION);
+	list_for_each (it, &e->failing) {
+		const struct failing *f = container_of(it, struct failing, link);
+
+		b = (struct broken_host){.breakage = BROKEN_BY_ERRORS, .is_fault = true};
+		snprintf(b.host, sizeof(b.host), "%s", host_of(f));
+		if (f->run.is_failing)
+			broken_host_write(&w, &b);
+	}
 	for (int wants_faults = 1; wants_faults >= 0; wants_faults--)
 		for (size_t i = 0; i < e->table.n; i++)
 			if (is_broken(e, e->table.sites[i], &b) && b.is_fault == wants_faults)
@@ -95,7 +116,9 @@ static bool is_new(struct pass *p, const struct broken_host *b, struct problem *
 	if (b->is_fault != p->wants_faults || json_object_get(p->listed, b->host))
 		return false;
 	json_object_set_new_nocheck(p->listed, b->host, json_true());
-	*ret = b->breakage == BROKEN_WEBSOCKETS ? problem_websockets_refused : problem_host_broken;
+	*ret = b->breakage == BROKEN_WEBSOCKETS	 ? problem_websockets_refused
+	       : b->breakage == BROKEN_BY_ERRORS ? problem_backend_failing
+						 : problem_host_broken;
 	if (!b->is_fault)
 		ret->severity = PROBLEM_NOTICE;
 	return true;
@@ -128,10 +151,29 @@ static void report_site(const struct exchanges *e, const struct site *site, stru
 	textbuf_release(&text);
 }
 
+static void report_failing(const struct failing *f, struct pass *p)
+{
+	const struct error_run *run = &f->run;
+	uint64_t failed = run->failed + run->period.failed;
+	struct problem kind = problem_backend_failing;
+
+	if (!run->is_failing)
+		return;
+	json_object_set_new_nocheck(p->listed, host_of(f), json_true());
+	kind.affects = host_of(f);
+	problems_add(p->list, &kind, f->backend,
+		"%" PRIu64 " of %" PRIu64 " requests have failed in %" PRIu64
+		" s, the last with %u (%s): run `diagnose %s%s`, and check the service's log",
+		failed, failed + run->served + run->period.served,
+		(mono_now().us / 1000 - run->first_ms) / 1000, f->last.status, f->last.cause,
+		host_of(f), f->last.path);
+}
+
 static void report_member(const struct exchanges *e, const struct cluster_member *m, struct pass *p)
 {
 	static const char *const texts[BREAKAGES] = {"the application refuses all visitors",
-		"visitors get a redirect loop", "the application refuses every WebSocket"};
+		"visitors get a redirect loop", "the application refuses every WebSocket",
+		"requests keep failing"};
 	struct wire_reader r =
 		wire_read(cluster_record(e->deps.cluster, m->id, CLUSTER_RECORD_BROKEN_HOSTS));
 	struct broken_host b;
@@ -155,6 +197,9 @@ void exchanges_problems(const struct exchanges *e, struct problems *list)
 	for (int round = 0; round < 2; round++, p.wants_faults = false) {
 		for (size_t i = 0; i < e->table.n; i++)
 			report_site(e, e->table.sites[i], &p);
+		list_for_each (it, &e->failing)
+			if (p.wants_faults)
+				report_failing(container_of(it, struct failing, link), &p);
 		for (size_t i = 1; i < cluster_members(e->deps.cluster); i++)
 			report_member(e, cluster_member_at(e->deps.cluster, i), &p);
 	}

@@ -7,7 +7,13 @@
 
 enum { BROKEN_HOSTS_VERSION = 1 }; /* the record's first byte */
 
-enum breakage { BROKEN_BY_REFUSALS, BROKEN_BY_LOOP, BROKEN_WEBSOCKETS, BREAKAGES };
+enum breakage {
+	BROKEN_BY_REFUSALS,
+	BROKEN_BY_LOOP,
+	BROKEN_WEBSOCKETS,
+	BROKEN_BY_ERRORS,
+	BREAKAGES
+};
 
 struct broken_host {
 	enum breakage breakage;

@@ -151,19 +151,25 @@ static bool is_in_circle(struct exchange_table *t, const struct redirect *first,
 
 /* --- streaks --- */
 
+bool exchange_is_same_client(const struct addr *a, const struct addr *b)
+{
+	uint8_t key_a[ADDR_SOURCE_BYTES], key_b[ADDR_SOURCE_BYTES];
+
+	addr_source_key(a, key_a);
+	addr_source_key(b, key_b);
+	return memcmp(key_a, key_b, 1 + 48 / 8) == 0;
+}
+
 static void extend(struct streak *run, const struct sample *s, uint64_t now_ms)
 {
-	uint8_t client[ADDR_SOURCE_BYTES];
 	unsigned i = 0;
 
 	if (run->count == 0 || now_ms - run->last_ms >= EXCHANGE_KEPT_MS)
 		*run = (struct streak){0};
-	addr_source_key(&s->client, client);
-	memset(client + 1 + 48 / 8, 0, 2); /* one IPv6 visitor may have a whole /48 */
-	while (i < run->n_clients && memcmp(run->clients[i], client, sizeof(client)) != 0)
+	while (i < run->n_clients && !exchange_is_same_client(&run->clients[i], &s->client))
 		i++;
 	if (i == run->n_clients && i < STREAK_CLIENTS)
-		memcpy(run->clients[run->n_clients++], client, sizeof(client));
+		run->clients[run->n_clients++] = s->client;
 	run->last = *s;
 	run->last_ms = now_ms;
 	run->count++;

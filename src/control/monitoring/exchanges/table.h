@@ -29,7 +29,7 @@ struct streak {
 	struct sample last;
 	uint64_t last_ms;
 	uint32_t count;
-	uint8_t clients[STREAK_CLIENTS][ADDR_SOURCE_BYTES];
+	struct addr clients[STREAK_CLIENTS];
 	unsigned n_clients;
 };
 
@@ -90,6 +90,9 @@ void exchange_table_add(struct exchange_table *t, const struct sample *s, uint64
 
 /* Tests whether another path in the same top folder has been served. It is rarely true in error. */
 bool site_serves_folder(const struct site *site, const char *path);
+
+/* Tests whether two addresses may be one visitor's, who can have a whole IPv6 /48. */
+bool exchange_is_same_client(const struct addr *a, const struct addr *b);
 
 /* Returns NULL if there is no such site. */
 struct site *exchange_table_find(

@@ -3,20 +3,20 @@
 #include "config/check.h"
 #include "config/discovery.h"
 #include "config/reader/units.h"
+#include "control/backends/servers/outage_events.h"
 #include "control/backends/servers/restart.h"
 #include "control/core/process.h"
 #include "control/failover/vip/vip.h"
 #include "control/monitoring/failures/advice.h"
+#include "control/monitoring/failures/route.h"
 #include "control/monitoring/stats/outlier_report.h"
 #include "control/monitoring/stats/sampler.h"
-#include "explain/forwarding.h"
+#include "control/routing/discovery/discovery.h"
 #include "net/local_addr.h"
 #include "net/unix_addr.h"
 #include "paths/folder.h"
 #include "paths/paths.h"
 #include "runtime/forwarding/cover.h"
-#include "runtime/forwarding/table.h"
-#include "runtime/route.h"
 #include "tls/client_error.h"
 
 #include <errno.h>
@@ -24,7 +24,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { FAILED_PERCENT = 10, SLOW_MS = 500, SLOW_SAMPLES_MIN = 20, MINUTE_MS = 60000 };
+enum { SLOW_MS = 500, SLOW_SAMPLES_MIN = 20, MINUTE_MS = 60000 };
 enum { CLUES_MAX = 32 }; /* per pass, so that a mass outage does not delay the loop */
 
 struct pass {
@@ -46,7 +46,7 @@ static bool exceeds_error_rate(
 	uint64_t serious = c->failed > excused ? c->failed - excused : 0;
 	char detail[48] = "";
 
-	if (serious < PROBLEMS_FAILED_MIN || serious * 100 <= c->finished * FAILED_PERCENT)
+	if (serious < ERRORS_MIN || serious * 100 <= c->finished * ERRORS_PERCENT)
 		return false;
 	if (server_errors > 0)
 		snprintf(detail, sizeof(detail), " (%" PRIu64 " with 5xx)", server_errors);
@@ -64,31 +64,6 @@ bool problems_is_failing(const struct recent_counts *c, char text[PROBLEM_TEXT_S
 	return exceeds_error_rate(c, c->harmless + (serves_half ? c->dropped : 0), text);
 }
 
-/* Returns the backend that had the failed request, or that would have had it. May return NULL. */
-static const struct backend *backend_of(const struct subsystems *deps, const struct failure *f)
-{
-	const struct config *c = deps->process->config;
-	const struct http_request get = {
-		.method_text = span_str("GET"), .path = span_str(f->path[0] ? f->path : "/")};
-	struct match_input in = {.host = span_str(f->host), .request = &get};
-
-	for (size_t i = 0; f->backend[0] && i < c->n_backends; i++)
-		if (strncmp(c->backends[i].name, f->backend, sizeof(f->backend) - 1) == 0)
-			return servers_backend(deps->servers, i);
-	for (size_t i = 0; !f->backend[0] && i < c->n_listeners; i++) {
-		const struct config_listener *l = &c->listeners[i];
-		int route = l->mode == MODE_HTTP && strncmp(l->name, f->listener,
-							    sizeof(f->listener) - 1) == 0
-				    ? route_find(l, &in, &(size_t){0})
-				    : ROUTE_NONE;
-
-		if (route >= 0 && config_route_has_backends(&l->routes[route]) &&
-			l->routes[route].backend >= 0)
-			return servers_backend(deps->servers, (size_t)l->routes[route].backend);
-	}
-	return NULL;
-}
-
 bool problems_failure_is_fault(void *subsystems, const struct failure_row *row)
 {
 	const struct subsystems *deps = subsystems;
@@ -99,7 +74,7 @@ bool problems_failure_is_fault(void *subsystems, const struct failure_row *row)
 
 	if (row->recent == 0 || failure_blame(f) == BLAME_CLIENT)
 		return false;
-	b = backend_of(deps, f);
+	b = failure_backend(deps->process->config, deps->servers, f);
 	if (!b)
 		return false;
 	/* Successful requests count on other nodes, so the share of failures says nothing here. */
@@ -530,28 +505,6 @@ static void report_unclear_host(const struct pass *p, const struct backend *b)
 				b->servers[i]->name, (int)strcspn(site, ":"), site);
 }
 
-/* Returns the node that now gets the requests of a backend's first HTTP route, or NULL. */
-static const char *forwarded_to(const struct snapshot *v, const struct backend *b)
-{
-	const struct forwarding *f = v ? forwarding_of(v) : NULL;
-
-	for (const struct backend_route *at = b->http_routes; f && f->has_peers && at;
-		at = at->next) {
-		const struct config_route *r = &at->listener->routes[at->index];
-		const char *host = r->n_names > 0 ? r->names[0] : "";
-		const struct http_request get = {.method_text = span_str("GET"),
-			.path = span_str(r->path[0] ? r->path : "/")};
-		struct match_input in = {
-			.host = span_str(host + (host[0] == '*')), .request = &get};
-
-		if (!config_route_has_backends(r) || r->closed || r->backend != (int)b->index)
-			continue;
-		if (route_find(at->listener, &in, &(size_t){0}) == (int)at->index)
-			return explain_forwarding(v, at->listener, (int)at->index, &in, NULL).node;
-	}
-	return NULL;
-}
-
 /* Subrequests do not wait. The routes of an absent container are not in http_routes. */
 static bool holds_requests(const struct backend *b)
 {
@@ -576,7 +529,7 @@ static void report_restart(const struct pass *p, const struct backend *b)
 	uint32_t n = atomic_load_explicit(&p->deps->load->queued[b->slot], memory_order_relaxed);
 	uint64_t spent_ms = mono_diff_us(b->restart.since, mono_now()) / 1000;
 	uint64_t wait_ms = b->conf->restart_wait_ms;
-	const char *node = n == 0 ? forwarded_to(servers_snapshot(p->deps->servers), b) : NULL;
+	const char *node = n == 0 ? backend_forwarded_to(p->deps->servers, b) : NULL;
 	struct problem kind = problem_backend_restarting;
 	char setting[32];
 
@@ -596,7 +549,7 @@ static void report_unusable(const struct pass *p, const struct backend *b)
 	static const char track_advice[] =
 		"; it works on another node, but the VIP stays here while any server works: to "
 		"move it for this service, check the service in cluster.track";
-	const char *node = forwarded_to(servers_snapshot(p->deps->servers), b);
+	const char *node = backend_forwarded_to(p->deps->servers, b);
 
 	if (node)
 		problems_add(p->list, &problem_backend_down, b->conf->name,
@@ -614,8 +567,18 @@ static void report_unusable(const struct pass *p, const struct backend *b)
 static void check_outage(const struct pass *p, const struct backend *b)
 {
 	const char *name = b->conf->name;
+	const char *node = discovery_is_awaited_by(p->deps->discovery, b)
+				   ? backend_forwarded_to(p->deps->servers, b)
+				   : NULL;
+	struct problem on_other_node = problem_backend_empty;
 
-	if (b->n_servers == 0 && b->conf->members)
+	/* A node need not run an engine. If it should, discovery_failed says so. */
+	on_other_node.no_alert = true;
+	on_other_node.is_cause = false;
+	if (node)
+		problems_add(p->list, &on_other_node, name,
+			"has no container on this node: forwarding requests to %s", node);
+	else if (b->n_servers == 0 && b->conf->members)
 		problems_add(p->list, &problem_backend_down, name,
 			"no cluster member announces a listener named %s; check `members` "
 			"and \"show cluster\"",

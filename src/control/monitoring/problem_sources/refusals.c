@@ -91,7 +91,7 @@ static void report_headers(
 	if (!f->key[0] || !l->accept_cluster ||
 		addr_in_any(&f->client, l->accept_proxy, l->n_accept_proxy))
 		return;
-	if (row->recent < PROBLEMS_FAILED_MIN)
+	if (row->recent < ERRORS_MIN)
 		p.severity = PROBLEM_NOTICE;
 	problems_add(list, &p, l->name,
 		"refused PROXY headers without a valid signature from %s, a balancer (%u in 5 "

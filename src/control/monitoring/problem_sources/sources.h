@@ -3,11 +3,10 @@
 #define CONTROL_MONITORING_PROBLEM_SOURCES_SOURCES_H
 
 #include "control/core/problems/problems.h"
+#include "control/monitoring/exchanges/error_run.h"
 #include "control/monitoring/failures/table.h"
 #include "control/monitoring/stats/recent.h"
 #include "control/monitoring/stats/status.h"
-
-enum { PROBLEMS_FAILED_MIN = 5 }; /* fewer recent failures are never a fault */
 
 void problems_of_backends(const struct subsystems *deps, struct problems *list);
 void problems_of_nodes(const struct subsystems *deps, struct problems *list);

@@ -13,6 +13,7 @@
 
 #include <jansson.h>
 
+struct backend;
 struct discovery;
 struct servers;
 
@@ -67,6 +68,9 @@ void discovery_each_note(const struct discovery *d,
 void discovery_show(const struct discovery *d, struct textbuf *out);
 /* Returns the same as JSON, or NULL if out of memory. */
 json_t *discovery_json(const struct discovery *d);
+
+/* Tests whether the backend has no servers because the engine has not listed its containers yet. */
+bool discovery_is_awaited_by(const struct discovery *d, const struct backend *b);
 
 /* Reports an unreachable engine, containers that are down, and closed routes. Accepts NULL. */
 void discovery_report_problems(

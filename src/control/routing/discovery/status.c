@@ -1,9 +1,12 @@
 /* Reports the state of discovery to commands and to the list of problems. */
 #include "control/routing/discovery/internal.h"
 
+#include "config/discovery.h"
+#include "control/backends/servers/outage_events.h"
 #include "control/routing/discovery/hints.h"
 #include "control/routing/discovery/outages.h"
 #include "control/routing/discovery/show.h"
+#include "runtime/forwarding/table.h"
 
 #include <errno.h>
 
@@ -89,23 +92,72 @@ json_t *discovery_json(const struct discovery *d)
 
 PROBLEM_KIND(discovery_failed, PROBLEM_WARNING,
 	"The container engine is unreachable or refuses a request, or the reload for its changes "
-	"was refused. Critical before the first container list.",
+	"was refused. Critical before the first container list, unless other nodes serve the "
+	"visitors. A notice on a member of a cluster that has no engine at all.",
 	"Check the engine, access to its socket, and the log.");
+
+bool discovery_is_awaited_by(const struct discovery *d, const struct backend *b)
+{
+	return d && d->socket && (!d->table.known || d->config->discovery.is_unconfirmed) &&
+	       text_starts(b->conf->name, CONFIG_DISCOVERED_PREFIX) && b->n_servers == 0 &&
+	       !b->conf->elsewhere;
+}
+
+static bool has_stranded_clients(const struct discovery *d, const struct servers *servers)
+{
+	for (size_t i = 0; i < servers_backends(servers); i++) {
+		const struct backend *b = servers_backend(servers, i);
+
+		if (discovery_is_awaited_by(d, b) && !backend_forwarded_to(servers, b))
+			return true;
+	}
+	return false;
+}
+
+static bool can_forward(const struct servers *servers)
+{
+	const struct snapshot *v = servers_snapshot(servers);
+	const struct forwarding *f = v ? forwarding_of(v) : NULL;
+
+	for (size_t i = 0; f && i < f->n_nodes; i++)
+		if (!f->nodes[i].is_self && f->nodes[i].is_live && f->nodes[i].forwards)
+			return true;
+	return false;
+}
+
+/* The nodes of a cluster share their settings, whether or not each of them runs containers. */
+static bool runs_no_engine(const struct discovery *d)
+{
+	return d->connect_error == ENOENT && !d->table.known &&
+	       !d->config->discovery.is_unconfirmed;
+}
 
 void discovery_report_problems(
 	const struct discovery *d, const struct servers *servers, struct problems *list)
 {
 	struct problem p = problem_discovery_failed;
+	const char *effect = "container changes are not applied";
 
 	if (!d || !d->socket)
 		return;
 	p.affects_containers = true;
-	if (!d->table.known || d->config->discovery.is_unconfirmed)
+	if (has_stranded_clients(d, servers)) {
 		p.severity = PROBLEM_CRITICAL;
-	if (d->why[0])
-		problems_add(list, &p, NULL, "Docker at %s: %s; %s; %s", d->socket, d->why,
-			d->config->discovery.is_unconfirmed ? UNCONFIRMED
-							    : "container changes are not applied",
+		effect = UNCONFIRMED;
+	} else if (!d->table.known && !can_forward(servers)) {
+		p.severity = PROBLEM_CRITICAL;
+	} else if (runs_no_engine(d)) {
+		p.severity = PROBLEM_NOTICE;
+	} else if (d->config->discovery.is_unconfirmed) {
+		effect = "other nodes serve the containers' clients";
+	}
+	if (d->why[0] && p.severity == PROBLEM_NOTICE)
+		problems_add(list, &p, NULL,
+			"Docker at %s: %s; if this node should run containers, start the engine, "
+			"or correct discovery.docker.socket",
+			d->socket, d->why);
+	else if (d->why[0])
+		problems_add(list, &p, NULL, "Docker at %s: %s; %s; %s", d->socket, d->why, effect,
 			d->connect_error == EACCES
 				? "use a filtering socket proxy, or add the daemon's user to the "
 				  "socket's group and restart, which gives that user root access "
@@ -113,8 +165,8 @@ void discovery_report_problems(
 				: "check the engine, any socket proxy, and "
 				  "discovery.docker.socket");
 	else if (!d->table.known && d->config->discovery.is_unconfirmed)
-		problems_add(list, &p, NULL, "Docker at %s has not responded yet; " UNCONFIRMED,
-			d->socket);
+		problems_add(list, &p, NULL, "Docker at %s has not responded yet; %s", d->socket,
+			effect);
 	else if (d->table.known && d->refusal != REFUSAL_NONE && discovery_needs_reload(d))
 		problems_add(list, &p, NULL,
 			"container changes are not applied, because their reload was refused; "

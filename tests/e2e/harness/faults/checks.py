@@ -17,7 +17,7 @@ PATIENCE_S = 30
 # These depend on how the tests are run.
 ENVIRONMENT = {"running_as_root", "descriptors_low", "memory_lock_limit"}
 # These count the last five minutes, in which servers did fail or pause.
-RECENT = {"backend_errors", "server_errors", "backend_slow", "server_slow"}
+RECENT = {"backend_errors", "backend_failing", "server_errors", "backend_slow", "server_slow"}
 # This one stays for a day.
 PAST = {"owner_paused"}
 

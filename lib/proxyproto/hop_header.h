@@ -18,6 +18,8 @@ enum hop_flag {
 	/* With HOP_LAST_RESORT: a request that waits for a restart is declined once another node can serve
 	 * it. Only for a route with ANNOUNCED_WAITS. */
 	HOP_MAY_RETURN = 32,
+	/* The sender has run its middleware, and counts the request. Only for a route that announces `spread`. */
+	HOP_SPREAD = 64,
 };
 
 /* One byte that the receiver sends in the place of a response head. */

@@ -100,6 +100,7 @@ struct config_route {
 	bool exact;		 /* the path is not a prefix */
 	bool all_endings;	 /* "/admin" also matches "/adminer" */
 	bool forward;		 /* its requests may go to and come from other nodes */
+	bool spread;		 /* its requests are balanced over the copies of all nodes */
 	bool any_case;		 /* the path also matches in other letter cases */
 	bool is_public;		 /* being open is intended */
 	uint8_t star;		 /* enum config_star */

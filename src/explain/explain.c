@@ -251,7 +251,12 @@ static void explain_nodes(const struct config *c, const struct config_route *r, 
 	if (config_route_leaves_out(r, c->node))
 		fprintf(out, ", and not this node (%s): the request goes there, or gets 503",
 			c->node);
-	fputc('\n', out);
+	if (r->n_nodes > 0)
+		fputc('\n', out);
+	if (r->spread)
+		fprintf(out, "  spread   %s\n",
+			c->cluster.name ? "the copies of several nodes may share the requests"
+					: "has no effect until this node is in a cluster");
 }
 
 static void explain_restart_wait(const struct config_backend *b, FILE *out)
@@ -267,8 +272,7 @@ static void explain_backends(const struct config *c, const struct config_route *
 {
 	uint32_t total = 0;
 
-	if (r->n_nodes > 0)
-		explain_nodes(c, r, out);
+	explain_nodes(c, r, out);
 	for (size_t i = 0; r->split && i < r->split->n_shares; i++)
 		total += r->split->shares[i].weight;
 	for (size_t i = 0; i < config_route_n_backends(r); i++) {
@@ -286,8 +290,7 @@ static void explain_files(const struct config *c, const struct config_route *r, 
 	struct span mount = config_route_mount(r);
 	char age[32];
 
-	if (r->n_nodes > 0)
-		explain_nodes(c, r, out);
+	explain_nodes(c, r, out);
 	fprintf(out, "  files    %.*s/ is the folder %s (backend %s)\n", (int)mount.n, mount.p,
 		files->root, c->backends[r->backend].name);
 	if (files->fallback)

@@ -1,7 +1,12 @@
+#define _GNU_SOURCE /* qsort_r */
+
 #include "explain/forwarding.h"
 
+#include "config/routing/nodes.h"
 #include "outlier/page.h"
 #include "runtime/forwarding/choice.h"
+
+#include <stdlib.h>
 
 struct report {
 	FILE *out;
@@ -15,6 +20,59 @@ static void on_refusal(void *arg, const struct forwarding_listener *l, const cha
 	r->is_refused |= l->node->is_live;
 	if (r->out)
 		fprintf(r->out, "  forward  not to %s (%s): %s\n", l->node->name, l->name, why);
+}
+
+static void on_no_copy(void *arg, const struct forwarding_listener *l, const char *why)
+{
+	struct report *r = arg;
+
+	if (r->out)
+		fprintf(r->out, "  spread   not to %s (%s): %s\n", l->node->name, l->name, why);
+}
+
+static int by_name(const void *a, const void *b, void *f)
+{
+	const struct forwarding_copy *one = a, *other = b;
+
+	return strcmp(forwarding_node(f, one->node)->name, forwarding_node(f, other->node)->name);
+}
+
+/* Lists the copies that share a route's requests. Returns whether another node has one. */
+static bool explain_spread(const struct forwarding *f, const struct forwarding_request *r,
+	const struct forwarding_choice *choice, FILE *out)
+{
+	const struct snapshot *v = r->own.snapshot;
+	struct forwarding_copy own = forwarding_own_copy(v, v->generation, r->own.route);
+	const char *separator = "  spread   now over ";
+	bool has_member = false;
+
+	if (forwarding_is_behind_balancer(f, &r->arrival) &&
+		forwarding_is_spread(f, r->arrival.listener, r->arrival.sni)) {
+		fputs("  spread   not by this node, because the balancer spreads the clients\n",
+			out);
+		return false;
+	}
+	for (size_t i = 0; i < r->copies->n; i++)
+		has_member |= r->copies->all[i].servers > 0 && r->copies->all[i].share > 0;
+	if (!has_member) {
+		fputs("  spread   not now, because no other node's copy takes part\n", out);
+		return false;
+	}
+	own.node = f->self;
+	if (!choice->is_left_out)
+		forwarding_add_copy(r->copies, own);
+	qsort_r(r->copies->all, r->copies->n, sizeof(own), by_name, (void *)(uintptr_t)f);
+	for (const struct forwarding_copy *c = r->copies->all; c < r->copies->all + r->copies->n;
+		c++) {
+		if (c->servers == 0 || c->share == 0)
+			continue;
+		fprintf(out, "%s%s", separator, forwarding_node(f, c->node)->name);
+		if (c->share < COPY_FULL_SHARE)
+			fprintf(out, " (on trial, %u %% of its share)", c->share);
+		separator = ", ";
+	}
+	fputc('\n', out);
+	return true;
 }
 
 static const char *occasion(
@@ -52,8 +110,11 @@ struct forwarding_outlook explain_forwarding(const struct snapshot *v,
 	const struct forwarding_listener *own = f ? forwarding_own_listener(f, l->name) : NULL;
 	struct match_input in = *request;
 	struct report report = {.out = out};
+	struct forwarding_copies copies = {0};
 	struct forwarding_request r = {.own = {v, l, route >= 0 ? &l->routes[route] : NULL, &in},
+		.copies = &copies,
 		.on_refusal = on_refusal,
+		.on_no_copy = on_no_copy,
 		.arg = &report};
 	struct forwarding_choice choice;
 	bool is_usable, is_now;
@@ -67,6 +128,8 @@ struct forwarding_outlook explain_forwarding(const struct snapshot *v,
 		    !is_ejected(f, &r);
 	is_now = choice.to &&
 		 (choice.is_foreign || choice.is_left_out || (choice.is_usable && !is_usable));
+	if (out && config_route_spreads(r.own.route) && explain_spread(f, &r, &choice, out))
+		out = NULL; /* no single node gets the requests */
 	if (out && choice.to)
 		fprintf(out, "  forward  to %s (%s), %s%s\n", choice.to->node->name,
 			choice.to->name, occasion(&choice, is_usable, is_ejected(f, &r)),

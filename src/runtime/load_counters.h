@@ -19,6 +19,7 @@
 
 struct load_ticket {
 	alignas(64) _Atomic uint64_t next;
+	_Atomic uint64_t next_copy; /* among the nodes, for routes with `spread` */
 };
 
 typedef _Atomic(struct sources *) load_sources;

@@ -77,6 +77,7 @@ struct snapshot_backend {
 	/* The directory's tags of the servers in the plans. Bit 0 does not stand for backups. */
 	uint64_t tags;
 	bool failing_open;
+	bool uses_backups;    /* `plan` has only backup servers */
 	uint8_t restart;      /* enum restart_state */
 	bool is_in_doubt;     /* a running test decides whether a server has gone away */
 	uint8_t doubts_ended; /* changes with the result of each such test */

@@ -2,6 +2,7 @@
 #include "base/bug.h"
 #include "config/protection/table.h"
 #include "hostmatch/announcement.h"
+#include "runtime/forwarding/copies.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -21,12 +22,25 @@ static void check_part(struct arena *arena, struct span routes)
 	BUG_ON(!span_eq(announcement_part(&l, ANNOUNCED_PART_ROUTES), routes));
 }
 
+static void check_copy(const struct announced_route *r)
+{
+	struct forwarding_copy copy = {.node = 1};
+	struct forwarding_copies list;
+
+	if (!forwarding_decode_copy(r, &copy))
+		return;
+	list.n = 0;
+	forwarding_add_copy(&list, copy);
+	BUG_ON(forwarding_copy_by_turn(&list, r->condition, 0) != (copy.servers && copy.share));
+}
+
 static void check_table(const struct route_table *t)
 {
 	for (const struct announced_route *r = NULL; (r = route_table_next(t, r)) != NULL;) {
 		struct route_query q = {.host = span_str(r->pattern), .path = span_str(r->path)};
 		struct route_candidates found;
 
+		check_copy(r);
 		route_table_find(t, &q, &found);
 		BUG_ON(!found.is_routed && !r->condition && !strchr(r->path, ';') &&
 			!(r->flags & (ANNOUNCED_HOST_GUARDS | ANNOUNCED_EXACT)));

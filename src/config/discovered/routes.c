@@ -128,6 +128,7 @@ static void open_route(struct adding *a, const config_setting_t *s, struct confi
 	route->middleware = then.middleware;
 	route->nodes = then.nodes;
 	route->n_nodes = then.n_nodes;
+	route->spread = then.spread;
 }
 
 static bool has_text(const config_setting_t *router, const char *key, const char *text)

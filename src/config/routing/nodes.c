@@ -16,12 +16,10 @@ bool config_route_leaves_out(const struct config_route *r, const char *node)
 	return true;
 }
 
-const char *config_why_not_forwarded(
+static const char *why_ruled_out(
 	const struct config *c, const struct config_listener *l, const struct config_route *r)
 {
-	if (!c->cluster.name)
-		return "this node is in no cluster";
-	if (!c->cluster.forward)
+	if (c->cluster.name && !c->cluster.forward)
 		return "cluster.forward is false";
 	if (!r->forward)
 		return "the route has forward = false";
@@ -32,17 +30,24 @@ const char *config_why_not_forwarded(
 	return NULL;
 }
 
+const char *config_why_not_forwarded(
+	const struct config *c, const struct config_listener *l, const struct config_route *r)
+{
+	return c->cluster.name ? why_ruled_out(c, l, r) : "this node is in no cluster";
+}
+
 /* A route, or a listener's own use of backends. */
 struct user {
 	const struct config_listener *listener;
 	const struct config_route *route; /* may be NULL */
 	const config_setting_t *nodes;	  /* NULL if the route lacks the key */
 	bool is_discovered;
+	const config_setting_t *spread; /* likewise; for a label, the group `discovery` */
 };
 
 struct placing {
 	struct config_reader *reader;
-	const config_setting_t *listeners;
+	const config_setting_t *root, *listeners;
 	struct place {
 		struct user home;     /* the first route with `nodes` that has the backend */
 		struct user left_out; /* the first user that leaves this node out */
@@ -64,12 +69,18 @@ static void each_user(struct placing *p, void (*visit)(struct placing *p, const 
 
 		visit(p, &(struct user){.listener = l});
 		for (size_t k = 0; k < l->n_routes; k++) {
-			struct user u = {
-				l, &l->routes[k], NULL, k >= l->n_routes - l->n_discovered};
+			struct user u = {.listener = l,
+				.route = &l->routes[k],
+				.is_discovered = k >= l->n_routes - l->n_discovered};
 
 			/* A label makes no home, or it could take a backend from other routes. */
 			if (u.route->n_nodes > 0 && !u.is_discovered)
 				u.nodes = config_member(config_element(routes, k), "nodes");
+			if (u.route->spread)
+				u.spread = u.is_discovered
+						   ? config_member(p->root, "discovery")
+						   : config_member(
+							     config_element(routes, k), "spread");
 			visit(p, &u);
 		}
 	}
@@ -86,21 +97,53 @@ static bool includes(const struct config_route *outer, const struct config_route
 	return true;
 }
 
-/* --- the routes that have the key --- */
+/* --- the routes that have `nodes` or `spread` --- */
+
+/* Returns whether the route has a backend, and otherwise warns of the key unless `paths` may inherit it. */
+static bool check_has_backend(
+	struct config_reader *r, const struct user *u, const config_setting_t *key)
+{
+	bool has_paths = u->route + 1 < u->listener->routes + u->listener->n_routes &&
+			 u->route[1].nesting > 0;
+
+	if (config_route_can_be_forwarded(u->route))
+		return true;
+	if (u->route->nesting == 0 && !has_paths)
+		config_warning(r, key, "has no effect on a route without a backend");
+	return false;
+}
+
+static void check_spread(struct placing *p, const struct user *u)
+{
+	const struct config *c = p->reader->config;
+	const struct config_route *site;
+	const char *why;
+
+	if (!u->spread || !check_has_backend(p->reader, u, u->spread))
+		return;
+	site = config_route_site(u->route);
+	why = why_ruled_out(c, u->listener, u->route);
+	if (why && u->is_discovered)
+		return config_warning(p->reader, u->spread,
+			"the label aegislb.spread of container %s has no effect, because %s",
+			u->route->container ? u->route->container : "(unknown)", why);
+	/* The site has had the same error. */
+	if (site != u->route && config_route_spreads(site) && why_ruled_out(c, u->listener, site))
+		return;
+	if (why)
+		config_error(p->reader, u->spread,
+			"needs to forward requests to other nodes, but %s; %s", why,
+			site != u->route ? "set spread = false; for this path" : "remove spread");
+}
 
 static void check_route(struct config_reader *r, const struct user *u)
 {
 	const struct config *c = r->config;
 	const struct config_route *site = config_route_site(u->route);
 	const char *why = config_why_not_forwarded(c, u->listener, u->route);
-	bool has_paths = u->route + 1 < u->listener->routes + u->listener->n_routes &&
-			 u->route[1].nesting > 0;
 
-	if (!config_route_can_be_forwarded(u->route)) {
-		if (site == u->route && !has_paths)
-			config_warning(r, u->nodes, "has no effect on a route without a backend");
+	if (!check_has_backend(r, u, u->nodes))
 		return;
-	}
 	/* The site has had the same warning. */
 	if (site != u->route && includes(u->route, site) && site->forward == u->route->forward)
 		return;
@@ -230,11 +273,12 @@ static void check_addresses(const struct placing *p)
 void config_apply_nodes(struct config_reader *r, const config_setting_t *root)
 {
 	struct config *c = r->config;
-	struct placing p = {r, config_member(root, "listeners"),
+	struct placing p = {r, root, config_member(root, "listeners"),
 		arena_array(r->scratch, c->n_backends, sizeof(*p.places)),
 		arena_array(r->scratch, c->n_backends, sizeof(bool))};
 	struct config_backend *all = NULL;
 
+	each_user(&p, check_spread);
 	each_user(&p, find_homes);
 	each_user(&p, find_uses);
 	check_addresses(&p);

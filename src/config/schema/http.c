@@ -253,6 +253,7 @@ static const struct config_key route_keys[] = {
 	CONFIG_KEY("public", CONFIG_FLAG, config_route, is_public, .file_only = true,
 		.hides_default = true),
 	CONFIG_KEY("forward", CONFIG_FLAG, config_route, forward),
+	CONFIG_KEY("spread", CONFIG_FLAG, config_route, spread, .hides_default = true),
 	{.name = "backend", .type = CONFIG_OWN, .read = read_backend},
 	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY_OWN(

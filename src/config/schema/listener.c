@@ -256,6 +256,7 @@ static const struct config_key route_keys[] = {
 	CONFIG_KEY_HTTP("files", NULL),
 	CONFIG_KEY_HTTP("priority", NULL),
 	CONFIG_KEY_HTTP("forward", NULL),
+	CONFIG_KEY_HTTP("spread", NULL),
 	CONFIG_KEY_HTTP("paths", NULL),
 	CONFIG_KEY_HTTP("split", NULL),
 	CONFIG_KEY_HTTP("redirect", NULL),

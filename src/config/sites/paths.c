@@ -37,14 +37,14 @@ static bool has_action(const config_setting_t *route)
 	return false;
 }
 
-/* Tests whether the entry sets an action on which `key`, which is `balance` or `nodes`, has no effect. */
+/* Tests whether the entry sets an action on which `key`, which is `balance`, `nodes` or `spread`, has no effect. */
 static bool action_ignores(const config_setting_t *entry, const char *key)
 {
 	const char *own;
 
 	for (size_t i = 0; (own = config_action_key(i)) != NULL; i++) {
 		const struct config_action_type *t = config_action_find(own);
-		bool applies = text_eq(key, "nodes") ? t->can_be_forwarded : t->has_application;
+		bool applies = text_eq(key, "balance") ? t->has_application : t->can_be_forwarded;
 
 		if (!applies && config_member(entry, own))
 			return true;
@@ -67,7 +67,7 @@ static bool takes_copy(const config_setting_t *entry, const char *key)
 	if (text_eq(key, "paths") || text_eq(key, "public") || is_middleware_key(key) ||
 		config_action_find(key))
 		return false;
-	if (text_eq(key, "balance") || text_eq(key, "nodes"))
+	if (text_eq(key, "balance") || text_eq(key, "nodes") || text_eq(key, "spread"))
 		return !action_ignores(entry, key);
 	return !config_is_backend_key(key) ||
 	       (config_member(entry, "servers") && !config_member(entry, "backend"));

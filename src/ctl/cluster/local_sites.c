@@ -80,7 +80,8 @@ void local_sites_print(const struct effective *e)
 		const struct effective_setting *use = is_local(s->value) ? find_use(e, s) : NULL;
 		const char *host, *path;
 
-		if (!use || route_value(e, use, "nodes"))
+		if (!use || route_value(e, use, "nodes") ||
+			text_eq(route_value(e, use, "spread"), "true"))
 			continue;
 		host = route_value(e, use, "host");
 		path = route_value(e, use, "path");
@@ -96,6 +97,11 @@ void local_sites_print(const struct effective *e)
 		       "forwards its\n"
 		       "    visitors here, and responds with 503 while this one is down.\n"
 		       "  - Otherwise run the application on both machines. Either copy can get "
-		       "any request.\n",
+		       "any request.\n"
+		       "  - If it keeps no sessions, uploads or data on its machine, also add "
+		       "spread = true;\n"
+		       "    to the site. Both copies then share the requests, and visitors leave "
+		       "a broken\n"
+		       "    one sooner.\n",
 			node ? node : "NODE");
 }

@@ -6,6 +6,7 @@
 #include "data/proxy/http2_upstream.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/proxy.h"
+#include "data/proxy/spread.h"
 #include "runtime/message.h"
 
 #include <stdlib.h>
@@ -46,6 +47,7 @@ struct http *frontend_new(
 	h->middleware_shared = middleware_shared;
 	h->start_proxy = http_proxy_handle;
 	h->divert = hop_divert;
+	h->spread = spread_begin;
 	h->awaits_client = http_proxy_awaits_client;
 	h->evict = http_proxy_evict;
 	list_init(&h->conns);

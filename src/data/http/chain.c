@@ -55,6 +55,7 @@ void http_chain_append(struct arena *arena, struct http_chain *chain, struct htt
 	chain->steps = steps;
 	if (step.hooks->on_start)
 		chain->n_to_login = chain->n_steps;
+	chain->asks_service |= step.hooks->asks_service;
 	chain->state_size += (step.hooks->state_size + ASAN_RED_ZONE + align - 1) / align * align;
 }
 
@@ -411,7 +412,7 @@ bool http_chain_filter_response(struct http_exchange *x, struct http_response *r
 		const struct middleware_hooks *hooks = hooks_at(x, --run->passed);
 		const struct middleware_call call = call_at(x, run->passed);
 
-		if (hooks->on_response &&
+		if (hooks->on_response && (hooks->only_watches || !x->spread.is_sent) &&
 			hooks->on_response(&call, response) != MIDDLEWARE_CONTINUE)
 			return false;
 	}

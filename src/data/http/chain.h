@@ -18,6 +18,7 @@ struct http_chain {
 	const struct http_chain_step *steps;
 	size_t n_steps, state_size;
 	size_t n_to_login; /* the number of steps up to the last authentication */
+	bool asks_service; /* one of the steps does */
 };
 
 /* Appends an instance. A type may occur more than once. */

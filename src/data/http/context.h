@@ -26,6 +26,8 @@ struct http {
 		struct http_exchange *x, const struct config_route *route, struct span head);
 	/* Decides whether a request with this route goes to another member: see proxy/hop.h. */
 	enum http_diversion (*divert)(struct http_exchange *x, struct match_input *in, int route);
+	/* Sends a request to x->spread.to, once it has passed the middleware. */
+	void (*spread)(struct http_exchange *x);
 	/* Find and end requests that their clients have stalled: see proxy/proxy.h. */
 	bool (*awaits_client)(const struct http_exchange *x);
 	bool (*evict)(struct http_exchange *x);

@@ -239,7 +239,9 @@ static void sample_local_response(struct http_exchange *x, struct span bytes)
 /* Acts on the result of the middleware chain. */
 static void dispatch(struct http_exchange *x, enum middleware_result result, struct span bytes)
 {
-	if (result == MIDDLEWARE_CONTINUE && x->reason == END_MAINTENANCE)
+	if (result == MIDDLEWARE_CONTINUE && x->spread.to)
+		x->conn->http->spread(x);
+	else if (result == MIDDLEWARE_CONTINUE && x->reason == END_MAINTENANCE)
 		http_respond_maintenance(x);
 	else if (result == MIDDLEWARE_CONTINUE && x->restart.state == HTTP_RESTART_FAILED)
 		http_exchange_refuse(x, 503, (enum end_reason)x->reason, NULL);
@@ -438,7 +440,7 @@ static bool route_on_listener(struct http_exchange *x, struct span bytes)
 		x->reason = END_MAINTENANCE; /* dispatch() responds after the middleware */
 	else if (leaves_node(x, &in, &found))
 		return false;
-	else if (is_coalesced)
+	else if (is_coalesced && !x->spread.to)
 		misdirected = why_not_here(x, host, found);
 	if (misdirected) {
 		http_refuse_misdirected(x, bytes, misdirected);

@@ -149,6 +149,15 @@ struct http_exchange {
 	bool retires_on_failure; /* the balancers would send a new connection to another node */
 	uint8_t deliveries;	 /* how often a server of any node has got the request and failed */
 
+	/* For a route with `spread`; see proxy/spread.h. */
+	struct {
+		uint64_t to;	      /* the member that gets it after the middleware; 0: none */
+		bool is_sent : 1;     /* the middleware only watches the member's response */
+		bool is_received : 1; /* from a member that counts it */
+		bool is_counted : 1;  /* it has passed the rate limits, here or on that member */
+		bool is_off : 1;      /* it is not spread again */
+	} spread;
+
 	/* Private to proxy/; see outcome.h. */
 	struct {
 		uint8_t gauge; /* the enum outlier_count that includes the request; 0: none */

@@ -74,6 +74,8 @@ struct middleware_hooks {
 	const char *name; /* required in order to suspend: the request's state in `show sess` */
 	size_t state_size;
 	enum end_reason timeout_reason; /* logged if a suspended request times out */
+	bool asks_service; /* it needs a service that this node may be unable to reach */
+	bool only_watches; /* on_response changes nothing, and so also runs on the sender with `spread` */
 
 	/* Authentication only. Runs before the first request hook of the chain, and cannot suspend. */
 	enum middleware_result (*on_start)(const struct middleware_call *call);

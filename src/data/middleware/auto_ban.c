@@ -9,7 +9,7 @@ static enum middleware_result on_response(
 	struct http_exchange *x = call->x;
 
 	/* A listener and its route may have equal rules, which share a counter. */
-	if (x->is_blameless || x->counted_by_rule == rule->id ||
+	if (x->is_blameless || x->spread.is_received || x->counted_by_rule == rule->id ||
 		!config_auto_ban_counts(rule, response->status))
 		return MIDDLEWARE_CONTINUE;
 	x->counted_by_rule = rule->id;
@@ -18,5 +18,6 @@ static enum middleware_result on_response(
 }
 
 const struct middleware_hooks auto_ban_hooks = {
+	.only_watches = true,
 	.on_response = on_response,
 };

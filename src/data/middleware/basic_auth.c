@@ -154,7 +154,7 @@ static enum middleware_result verify(
 	const struct login *same = find_same(m, login);
 	uint64_t wait_us;
 
-	if (!same && is_too_fast(login->x, &wait_us)) {
+	if (!same && !login->x->spread.is_counted && is_too_fast(login->x, &wait_us)) {
 		http_respond_too_many(login->x, END_LIMIT_PASSWORDS, wait_us);
 		return MIDDLEWARE_RESPONDED;
 	}

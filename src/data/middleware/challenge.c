@@ -134,7 +134,8 @@ static enum middleware_result on_request(const struct middleware_call *call)
 
 	if (!proof.p && (addr_in_any(&x->client, conf->exempt, conf->n_exempt) ||
 				(terms.keys && has_valid_cookie(call, &terms)) ||
-				x->restart.is_challenge_passed || is_within_rate(call, &wait_us)))
+				x->restart.is_challenge_passed || x->spread.is_counted ||
+				is_within_rate(call, &wait_us)))
 		return MIDDLEWARE_CONTINUE;
 	x->reason = END_CHALLENGED;
 	x->is_blameless =

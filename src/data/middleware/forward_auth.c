@@ -1,6 +1,7 @@
 /* Asks an external service whether a request may pass. Only a complete 2xx response lets it pass.
  * Any other response goes to the client. If servers can read the path in several ways, the service
  * must accept each of them. */
+#include "data/http/hop.h"
 #include "data/middleware/subrequest.h"
 #include "data/middleware/variables.h"
 #include "http/bytes.h"
@@ -49,8 +50,11 @@ static void save_identity(const struct middleware_call *call)
 		if (is_listed(&conf->copy_headers, name, http_same))
 			http_edits_add(&auth->identity, name, value);
 		if (http_is(name, "set-cookie") &&
-			is_listed(&conf->copy_cookies, cookie_name(value), span_eq))
+			is_listed(&conf->copy_cookies, cookie_name(value), span_eq)) {
 			http_edits_add(&auth->response_headers, name, value);
+			/* Another node would present the session that has just been replaced. */
+			call->x->spread.to = 0;
+		}
 	}
 }
 
@@ -62,6 +66,12 @@ static enum middleware_result decide(const struct middleware_call *call)
 
 	auth->identity.pool = auth->response_headers.pool = http_conn_pool(call->x->conn);
 	call->x->auth_status = status < 200 ? 0 : (uint16_t)status;
+	/* The sender's service has accepted the request, so the sender can use its own copy. */
+	if ((status < 200 || status >= 300) && call->x->spread.is_received &&
+		http_hop_may_decline(call->x)) {
+		http_hop_decline(call->x, END_AUTH_UNAVAILABLE);
+		return MIDDLEWARE_RESPONDED;
+	}
 	if (status < 200)
 		return middleware_refuse(call->x, 500, END_AUTH_UNAVAILABLE,
 			"the authentication service is unavailable");
@@ -263,6 +273,7 @@ const struct middleware_hooks forward_auth_hooks = {
 	.name = "forward_auth",
 	.state_size = sizeof(struct forward_auth),
 	.timeout_reason = END_AUTH_UNAVAILABLE,
+	.asks_service = true,
 	.on_start = on_start,
 	.on_request = on_request,
 	.on_resume = on_resume,

@@ -62,8 +62,11 @@ static enum middleware_result on_request(const struct middleware_call *call)
 {
 	const struct config_middleware *m = call->group;
 	struct counter **held = call->state;
-	uint64_t key = key_of(call);
+	uint64_t key;
 
+	if (call->x->spread.is_received) /* the sender holds the slot */
+		return MIDDLEWARE_CONTINUE;
+	key = key_of(call);
 	*held = acquire(key, m->in_flight.rate.count);
 	if (*held)
 		return MIDDLEWARE_CONTINUE;

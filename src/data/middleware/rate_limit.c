@@ -171,7 +171,7 @@ static enum middleware_result on_request(const struct middleware_call *call)
 {
 	const struct config_request_limit *limit = &call->group->limit;
 
-	if (call->x->restart.is_rate_counted ||
+	if (call->x->restart.is_rate_counted || call->x->spread.is_counted ||
 		(limit->rate.store != LIMIT_LOCAL && hop_is_counted(call->x, limit)))
 		return MIDDLEWARE_CONTINUE;
 	return limit->rate.store == LIMIT_REDIS ? count_in_redis(call) : count_locally(call);

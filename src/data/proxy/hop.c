@@ -14,6 +14,7 @@
 #include "data/proxy/hop_choice.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/restart/wait.h"
+#include "data/proxy/spread.h"
 #include "net/stream.h"
 #include "runtime/route.h"
 
@@ -299,7 +300,9 @@ static struct span write_header(
 	struct hop_header h;
 
 	h.flags = (c->link.tls ? HOP_SECURE : 0) |
-		  (c->admitted_by != to->node->id ? HOP_NEW_CONNECTION : 0) |
+		  (x->spread.is_sent			   ? HOP_SPREAD
+			  : c->admitted_by != to->node->id ? HOP_NEW_CONNECTION
+							   : 0) |
 		  (http_exchange_listener(x)->quic ? HOP_OFFERS_QUIC : 0) |
 		  (is_last_resort(m) || x->hop->waits ? HOP_LAST_RESORT : 0) |
 		  (x->hop->waits && x->hop->n_waits < WAITS_MAX ? HOP_MAY_RETURN : 0);
@@ -314,7 +317,8 @@ static struct span write_header(
 	addr_to_ipv6(&x->client, h.visitor);
 	h.counted = x->hop->counted;
 	*stpncpy(h.listener, listener, strnlen(listener, HOP_NAME_MAX)) = '\0';
-	c->admitted_by = h.to;
+	if (!x->spread.is_sent)
+		c->admitted_by = h.to;
 	return span_of(buffer, hop_header_write(&h, buffer));
 }
 
@@ -517,6 +521,9 @@ enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, 
 		is_usable &= !hop_has_failed(proxy, slot);
 	if (b->ejection.state != OUTLIER_IN_SERVICE && b->conf)
 		is_usable &= stays_despite_ejection(x, in, b, r, cookie);
+	if (r->spread && spread_choose(x, in, route, is_usable, x->hop ? x->hop->tried : NULL,
+				 x->hop ? x->hop->n_tried : 0))
+		return HTTP_LOCAL;
 	/* Choosing a member searches the routes of all nodes, so an ordinary request skips it. */
 	if (!is_usable || cookie == HOP_COOKIE_OTHER || is_contested(x, in, route) ||
 		(r->n_nodes > 0 && config_route_leaves_out(r, in->generation->config->node)))
@@ -594,12 +601,29 @@ bool hop_take_over(struct http_exchange *x, unsigned status, enum end_reason rea
 	return true;
 }
 
+bool hop_start_spread(struct http_exchange *x)
+{
+	struct hop_choice choice;
+	struct received r;
+
+	if (!open_hop(x) || !parse_received(x, &r))
+		return false;
+	choice = choose_or_wait(x, &r.in, x->route, true);
+	if (!choice.member.to || !choice.member.is_copy ||
+		choice.member.to->node->id != x->spread.to)
+		return false;
+	x->spread.is_sent = true;
+	start(x, &r.in, &choice, NULL);
+	return true;
+}
+
 /* Finds the next place for a request that a member has not served: another member, the parked local
  * attempt, or this node's routes. */
 static enum http_proxy_state move_on(struct http_exchange *x)
 {
 	/* Routing again would repeat the middleware of a parked attempt, or lose body bytes. */
-	bool can_route_again = !x->hop->is_parked && !http_exchange_has_read_body(x);
+	bool can_route_again =
+		!x->hop->is_parked && (x->spread.is_sent || !http_exchange_has_read_body(x));
 	struct proxy_request before = *x->proxy;
 	struct hop_choice choice = {0};
 	struct received r;
@@ -617,6 +641,8 @@ static enum http_proxy_state move_on(struct http_exchange *x)
 	if (!can_route_again)
 		return http_proxy_give_up(x, 503, END_NO_SERVER, NULL);
 	/* hop_divert() runs again, and skips the members that have been tried. */
+	if (x->spread.is_sent)
+		spread_take_back(x);
 	http_buffer_drop(pool_of(x), &x->proxy->to_server);
 	x->handler = &http_proxy_handler;
 	if (!x->hop->waits)

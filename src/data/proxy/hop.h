@@ -10,6 +10,9 @@ struct match_input;
 /* Implements http->divert. If the request stays here, keeps its head for hop_take_over(). */
 enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, int route);
 
+/* Forwards a request to x->spread.to. Returns false if that member may no longer get it. */
+bool hop_start_spread(struct http_exchange *x);
+
 /* Forwards a request after this node's servers have failed it, and returns whether it did. If no
  * member serves it, the client gets `status`, or with 0 the local retries continue. */
 bool hop_take_over(struct http_exchange *x, unsigned status, enum end_reason reason);

@@ -88,14 +88,51 @@ bool hop_is_spread(struct http_exchange *x)
 	       forwarding_is_spread(f, own, arrival.sni);
 }
 
-static const struct config_backend *backend_of(
+const struct config_backend *hop_cookie_backend(
 	const struct match_input *in, const struct config_route *r)
 {
 	const struct generation *g = in->generation;
+	struct span all[FORWARDING_COOKIES_MAX];
 
-	return r && config_route_has_backends(r)
-		       ? g->backends[generation_backend_slot(g, r->backend)]
-		       : NULL;
+	if (!r || !config_route_has_backends(r))
+		return NULL;
+	for (size_t i = 0; r->split && i < r->split->n_shares; i++) {
+		const struct config_backend *b =
+			g->backends[generation_backend_slot(g, config_route_backend(r, i))];
+
+		if (b->sticky.cookie && sticky_cookies_list(in->head, in->bytes, b, all) > 0)
+			return b;
+	}
+	return g->backends[generation_backend_slot(g, r->backend)];
+}
+
+/* The result borrows `sni`. */
+static struct forwarding_request request_of(struct http_exchange *x, struct match_input *in,
+	const struct config_route *route, char sni[HOSTNAME_SIZE])
+{
+	const struct config_listener *l = http_exchange_listener(x);
+	struct forwarding_request r = {.own = {in->snapshot, l, route, in},
+		.arrival = arrival_of(x->conn,
+			forwarding_own_listener(forwarding_of(in->snapshot), l->name), sni),
+		.wanted = x->spread.to};
+
+	r.n_cookies =
+		sticky_cookies_list(in->head, in->bytes, hop_cookie_backend(in, route), r.cookies);
+	return r;
+}
+
+struct forwarding_choice hop_list_copies(struct http_exchange *x, struct match_input *in,
+	const struct config_route *route, const uint64_t *tried, size_t n_tried,
+	struct forwarding_copies *ret)
+{
+	char sni[HOSTNAME_SIZE];
+	struct forwarding_request r = request_of(x, in, route, sni);
+
+	r.excluded = tried;
+	r.n_excluded = n_tried;
+	r.copies = ret;
+	ret->n = 0;
+	return forwarding_choose(forwarding_of(in->snapshot), &r);
 }
 
 /* Returns the lowest `retries` of the local route's backends and the member's. A member announces
@@ -121,21 +158,21 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	const struct config_listener *l = http_exchange_listener(x);
 	struct http_proxy *proxy = x->conn->http->proxy;
 	uint64_t excluded[EXCLUDED_MAX];
-	struct forwarding_request r = {.own = {in->snapshot, l, route, in}, .excluded = excluded};
+	struct forwarding_request r;
 	struct hop_choice choice = {0};
 	char sni[HOSTNAME_SIZE];
 
 	if (!f)
 		return choice;
-	r.arrival = arrival_of(x->conn, forwarding_own_listener(f, l->name), sni);
-	r.n_cookies = sticky_cookies_list(in->head, in->bytes, backend_of(in, route), r.cookies);
+	r = request_of(x, in, route, sni);
+	r.excluded = excluded;
 	for (; r.n_excluded < n_tried && r.n_excluded < PROXY_FAILURES_MAX; r.n_excluded++)
 		excluded[r.n_excluded] = tried[r.n_excluded];
 	choice.member = forwarding_choose(f, &r);
 	/* A member to which a connect has just failed is skipped only for one with a usable server.
 	 * It still counts as a candidate, so that the other is not told that it is the last
 	 * resort. */
-	while (choice.member.n_candidates > 1 && r.n_excluded < EXCLUDED_MAX &&
+	while (!r.wanted && choice.member.n_candidates > 1 && r.n_excluded < EXCLUDED_MAX &&
 		hop_has_failed(proxy, choice.member.to->node->id)) {
 		struct forwarding_choice next;
 
@@ -150,7 +187,7 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	if (x->deliveries > choice.retries)
 		choice.member.to = NULL;
 	/* A balancer cannot see the cookie, so a new connection would not help a sticky client. */
-	choice.retires = choice.member.to && !choice.member.is_sticky &&
+	choice.retires = choice.member.to && !choice.member.is_sticky && !r.wanted &&
 			 snapshot_is_served_elsewhere(in->snapshot, l->name, &in->host) &&
 			 forwarding_is_behind_balancer(f, &r.arrival);
 	return choice;

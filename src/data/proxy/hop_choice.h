@@ -14,7 +14,7 @@ struct hop_choice {
 };
 
 /* Chooses a member for a request that has the local route `route`, or NULL, among those that have not
- * been tried. Avoids members to which a connect has just failed. */
+ * been tried. Prefers x->spread.to, and avoids members to which a connect has just failed. */
 struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	const struct config_route *route, const uint64_t *tried, size_t n_tried);
 
@@ -22,6 +22,17 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
  * server for the request. A new connection would then not lead back here. */
 bool hop_is_up_elsewhere(
 	struct http_exchange *x, struct match_input *in, const struct config_route *route);
+
+/* Lists the members that take part in the route's `spread`, among those that have not been tried. Returns the
+ * choice that applies without that key. */
+struct forwarding_choice hop_list_copies(struct http_exchange *x, struct match_input *in,
+	const struct config_route *route, const uint64_t *tried, size_t n_tried,
+	struct forwarding_copies *ret);
+
+/* Returns the backend whose sticky cookie counts: of a split, the first for which the request has one.
+ * Returns NULL for a route without backends. `r` may be NULL. */
+const struct config_backend *hop_cookie_backend(
+	const struct match_input *in, const struct config_route *r);
 
 enum hop_cookie { HOP_COOKIE_NONE, HOP_COOKIE_LOCAL, HOP_COOKIE_OTHER };
 

@@ -19,6 +19,7 @@
 #include "data/proxy/restart/wait.h"
 #include "data/proxy/server_name.h"
 #include "data/proxy/slow_handshake.h"
+#include "data/proxy/spread.h"
 #include "data/proxy/sticky.h"
 #include "data/proxy/unreachable.h"
 
@@ -514,6 +515,8 @@ static enum http_proxy_state step(struct http_exchange *x)
 	case HTTP_PHASE_CHOOSE:
 		if (assignment_has_backend(&x->assigned))
 			return choose(x);
+		if (x->spread.to && !x->spread.is_sent)
+			return spread_send(x);
 		return x->proxy->is_hop ? hop_connect(x) : connect_to_status_page(x);
 	case HTTP_PHASE_RESTART:
 		return restart_step(x);
@@ -656,7 +659,7 @@ bool http_proxy_handle(struct http_exchange *x, const struct config_route *route
 
 	if (to_status_page)
 		ok = attach(x, bytes, false) && !x->restart.body;
-	else if (config_route_lacks_container(route) || x->restart.is_enabled ||
+	else if (config_route_lacks_container(route) || x->restart.is_enabled || x->restart.body ||
 		 proxy_backend(x)->restart_wait_ms > 0)
 		ok = restart_begin(x, route, bytes);
 	else

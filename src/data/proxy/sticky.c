@@ -103,12 +103,13 @@ static void put_cookie(struct wire_writer *w, const struct http_exchange *x,
 	wire_put_bytes(w, span_str("\r\n"));
 }
 
-/* Returns this node's id if no other node can reach the server, or else 0. */
+/* Returns this node's id if no other node can reach the server, or if `spread` has chosen the node; else 0. */
 static uint64_t home_of(const struct http_exchange *x, const struct snapshot_server *server)
 {
 	const struct forwarding *f = forwarding_of(loop_snapshot(x->conn->loop));
+	bool spreads = x->route >= 0 && http_exchange_listener(x)->routes[x->route].spread;
 
-	return f && (server->addr.family == AF_UNIX || addr_is_loopback(&server->addr) ||
+	return f && (spreads || server->addr.family == AF_UNIX || addr_is_loopback(&server->addr) ||
 			    strncmp(proxy_backend(x)->name, CONFIG_DISCOVERED_PREFIX,
 				    strlen(CONFIG_DISCOVERED_PREFIX)) == 0)
 		       ? f->self

@@ -1,6 +1,7 @@
 #include "runtime/forwarding/choice.h"
 
 #include "config/routing/check.h"
+#include "config/routing/nodes.h"
 #include "config/sites/fallback.h"
 #include "hostmatch/directory_pattern.h"
 #include "http/path.h"
@@ -134,13 +135,15 @@ static uint64_t refuge_of(const struct own_request *own)
 		       : 0;
 }
 
-/* Ranks a candidate by the sticky cookie, a usable server, a restart, a passed test, and then by a hash of
- * the client and the node. The hash spreads the clients, and keeps each on one node (rendezvous hashing). */
+/* Ranks a candidate by `wanted`, the sticky cookie, a usable server, a restart, a passed test, and then by a
+ * hash of the client and the node. The hash spreads the clients, and keeps each on one node (rendezvous hashing). */
 static uint64_t score_of(const struct forwarding_request *r, const struct forwarding_choice *c)
 {
 	uint8_t source[ADDR_SOURCE_BYTES] = {0};
 	uint64_t client = 0;
 
+	if (c->is_copy && c->to->node->id == r->wanted)
+		return UINT64_MAX;
 	if (r->own.in->client)
 		addr_source_key(r->own.in->client, source);
 	for (size_t i = 0; i < sizeof(source); i++)
@@ -151,12 +154,36 @@ static uint64_t score_of(const struct forwarding_request *r, const struct forwar
 	       mix(client ^ c->to->node->id) >> 4;
 }
 
-static void add_candidate(const struct forwarding_request *r, const struct forwarding_listener *l,
+/* Tests whether a candidate takes part in the `spread` of this node's route, and lists it. The member skips the
+ * limits that this node counts, so it must have no others. */
+static bool add_copy(const struct forwarding_search *s, const struct forwarding_listener *l,
+	const struct forwarding_offer *offer)
+{
+	const struct forwarding_request *r = s->request;
+	struct forwarding_copy copy = {.node = l->node->id};
+	const char *why = NULL;
+
+	if (s->owner != &s->own || !config_route_spreads(r->own.route))
+		return false;
+	if (!forwarding_decode_copy(offer->route, &copy))
+		why = "its route lacks spread = true";
+	else if (protection_is_exceeded(&offer->found, &r->own))
+		why = "it has further access rules or limits";
+	if (why && r->on_no_copy)
+		r->on_no_copy(r->arg, l, why);
+	if (!why && r->copies)
+		forwarding_add_copy(r->copies, copy);
+	return !why;
+}
+
+static void add_candidate(const struct forwarding_search *s, const struct forwarding_listener *l,
 	const struct forwarding_offer *offer, struct forwarding_choice *best)
 {
+	const struct forwarding_request *r = s->request;
 	struct forwarding_choice c = {.to = l,
 		.rank = forwarding_rank(offer->route),
 		.is_sticky = is_sticky(r, l->node->id),
+		.is_copy = (r->wanted || r->copies) && add_copy(s, l, offer),
 		.n_candidates = ++best->n_candidates};
 
 	for (size_t i = 0; i < offer->found.n; i++) {
@@ -209,7 +236,7 @@ static struct forwarding_choice choose(struct forwarding_search *s)
 				    forwarding_leaves_out(offer.route, l->node->name)))
 			why = "it is not in the route's nodes";
 		if (!why)
-			add_candidate(r, l, &offer, &best);
+			add_candidate(s, l, &offer, &best);
 		else if (r->on_refusal)
 			r->on_refusal(r->arg, l, why);
 	}

@@ -2,6 +2,7 @@
 #ifndef RUNTIME_FORWARDING_CHOICE_H
 #define RUNTIME_FORWARDING_CHOICE_H
 
+#include "runtime/forwarding/copies.h"
 #include "runtime/forwarding/reach.h"
 #include "runtime/guards/protection.h"
 
@@ -14,8 +15,13 @@ struct forwarding_request {
 	size_t n_cookies;
 	const uint64_t *excluded; /* the nodes that have failed this request */
 	size_t n_excluded;
+	uint64_t wanted; /* the node that comes first if it is one of the copies; 0: none */
+	/* Optional. Gets the members that take part in the `spread` of this node's route. */
+	struct forwarding_copies *copies;
 	/* Optional. Learns why a listener that has a route for the request does not get it. */
 	void (*on_refusal)(void *arg, const struct forwarding_listener *l, const char *why);
+	/* Optional. Learns why a candidate takes no part in `spread`. */
+	void (*on_no_copy)(void *arg, const struct forwarding_listener *l, const char *why);
 	void *arg;
 };
 
@@ -33,6 +39,7 @@ struct forwarding_choice {
 	bool is_usable;	     /* the member announces a usable server; this can be outdated */
 	bool may_wait;	     /* without one, it lets the request wait for a restart */
 	bool is_sticky;	     /* a cookie names it */
+	bool is_copy;	     /* it takes part in `spread`; set only with `wanted` or `copies` */
 	bool has_no_retries; /* its backend has retries = 0 */
 	bool is_foreign;     /* the request belongs to a route that only other nodes have */
 	bool is_left_out;    /* this node has the route, but is not in its `nodes` */

@@ -80,6 +80,17 @@ bool protection_is_kept(const struct route_candidates *theirs, const struct own_
 	return theirs->is_complete;
 }
 
+bool protection_is_exceeded(const struct route_candidates *theirs, const struct own_request *own)
+{
+	uint8_t buf[PROTECTION_BYTES_MAX];
+	struct protection have = {.of_route = protection_of(own, buf)};
+
+	for (size_t i = 0; i < theirs->n; i++)
+		if (protection_lacks(have, route_protection(theirs, i), GUARDS_ALL) != GUARDS_NONE)
+			return true;
+	return false;
+}
+
 /* --- rewrites on the member --- */
 
 enum route_test protection_has_condition(void *condition, const struct announced_route *entry)

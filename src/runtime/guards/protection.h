@@ -18,6 +18,9 @@ struct own_request {
  * the two nodes requires a client certificate. */
 bool protection_is_kept(const struct route_candidates *theirs, const struct own_request *own);
 
+/* Tests whether one of those routes has a guard that this node lacks for the request. */
+bool protection_is_exceeded(const struct route_candidates *theirs, const struct own_request *own);
+
 /* Tests whether the member may rewrite the request's path, and lacks a guard that this node has on
  * another path of the host. `ours` is the announced table of own->listener, and `found` has the request's
  * routes in `theirs`. */

@@ -1,4 +1,4 @@
-"""Containers in a cluster: the label aegislb.nodes, and services that are away on some nodes. Docker is a mock."""
+"""Containers in a cluster: the labels aegislb.nodes and aegislb.spread, and stopped services. Docker is a mock."""
 
 import json
 
@@ -114,6 +114,22 @@ def test_invalid_label_closes_the_routers(labs, value):
     run(lab.nodes[0], "notes", router("notes", HOST), nodes=value)
     wait_until(lambda: "aegislb.nodes: found" in problems(lab.nodes[0]).get("route_closed", ""), what="the problem")
     assert lab.get().status == 503
+
+
+def test_the_label_spread(labs):
+    lab = labs()
+    owner, standby = lab.nodes
+    for node in lab.nodes:
+        for name, host, value in (("shop", A, "true"), ("wiki", B, "yes")):
+            node.engine.come(name, PORTS[host], others={"aegislb.spread": value}, **router(name, f"Host(`{host}`)"))
+    wait_until(lambda: "now over lb-01, lb-02" in owner.ask(f"explain {A}"), 30, "both copies")
+    wait_until(lambda: "aegislb.spread: found" in owner.ask("show discovery"), 30, "the note")
+    assert sorted(lab.get().result for _ in range(4)) == ["lb-01", "lb-01", "lb-02", "lb-02"]
+    assert {lab.get(B).result for _ in range(4)} == {"lb-01"}
+    stop(owner, "shop")
+    assert {lab.get().result for _ in range(4)} == {"lb-02"}
+    standby.reload(cluster="forward = false;")
+    wait_until(lambda: "aegislb.spread of container shop has no effect" in str(problems(standby)), 30, "the warning")
 
 
 @layouts

@@ -93,6 +93,7 @@ def test_init_names_the_sites_with_local_servers_and_its_advice_works(tmp_path):
             ("notes.example.org", "localhost:8082"), ("www.example.org", "127.0.0.1:8080"),
             ("www.example.org/api", "127.0.0.1:8084")]
         assert not any(text in output for text in (":8081", ":8085"))
+        assert "keeps no sessions, uploads or data on its machine, also add spread = true;" in output
         first.start()
         cluster.owner()
         cluster.must_apply(f"{acme} sites = ( {site('www', re.search('nodes = .*;', output)[0])} );")

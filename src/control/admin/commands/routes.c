@@ -22,6 +22,8 @@ static void write_balance(struct textbuf *out, const struct config_route *route)
 		textbuf_fmt(out, " balance %s", config_balance_name(route->balance.algo));
 	for (size_t i = 0; route && i < route->n_nodes; i++)
 		textbuf_fmt(out, "%s%s", i == 0 ? " nodes " : ",", route->nodes[i]);
+	if (route && route->spread)
+		textbuf_str(out, " spread");
 	textbuf_char(out, '\n');
 }
 
@@ -83,7 +85,7 @@ static void write_action(struct command *cmd, const struct config_route *r)
 		write_balance(cmd->out, r);
 		break;
 	case ACTION_FILES:
-		textbuf_fmt(cmd->out, "files %s\n", r->files->root);
+		textbuf_fmt(cmd->out, "files %s%s\n", r->files->root, r->spread ? " spread" : "");
 		break;
 	case ACTION_REDIRECT:
 		textbuf_fmt(cmd->out, "redirect %u %s%s%s%s\n", r->redirect.status,

@@ -32,7 +32,7 @@ struct watched_backend {
 	/* The node that this one compares itself with, and the names of the application there. */
 	uint64_t partner; /* 0: none */
 	uint64_t route;
-	bool is_pinned; /* a balancer keeps its clients on this node */
+	bool is_pinned; /* a balancer, or a route without `spread`, keeps clients on this node */
 	char pattern[OUTLIER_PATTERN_SIZE];
 	uint64_t snapshot_number; /* from which these were taken */
 };

@@ -6,6 +6,7 @@
 #include "config/protection/listing.h"
 #include "control/backends/outliers/internal.h"
 #include "control/cluster/cluster.h"
+#include "runtime/forwarding/copies.h"
 #include "runtime/forwarding/cover.h"
 #include "runtime/forwarding/reach.h"
 
@@ -74,7 +75,7 @@ static bool find_for_route(
 		if (!to)
 			continue;
 		w->partner = to->node->id;
-		w->group.spreads = is_spread(v, l, pattern);
+		w->group.spreads = is_spread(v, l, pattern) || forwarding_spreads_to(to, l, r);
 		w->is_pinned = !w->group.spreads && is_behind_balancer(v, l, pattern);
 		w->route = route_digest(to->name, l, route);
 		snprintf(w->pattern, sizeof(w->pattern), "%s", pattern);
@@ -83,12 +84,40 @@ static bool find_for_route(
 	return false;
 }
 
+static bool find_among(struct watched_backend *w, uint64_t from, bool with_spread)
+{
+	for (const struct backend_route *at = w->backend->http_routes; at; at = at->next) {
+		const struct config_route *r = &at->listener->routes[at->index];
+
+		if (has_one_backend(r) && r->spread == with_spread &&
+			find_for_route(w, at->listener, at->index, from))
+			return true;
+	}
+	return false;
+}
+
+/* Tests whether a route of the backend keeps its clients on the node that they have reached. */
+static bool has_unspread_route(const struct watched_backend *w)
+{
+	const struct snapshot *v = servers_snapshot(w->all->deps.servers);
+
+	for (const struct backend_route *at = w->backend->http_routes; at; at = at->next) {
+		const struct config_route *r = &at->listener->routes[at->index];
+
+		if (has_one_backend(r) && !r->spread &&
+			!is_spread(v, at->listener, r->n_names > 0 ? r->names[0] : ""))
+			return true;
+	}
+	return false;
+}
+
+/* A route with `spread` comes first, because it makes the traffic of the two nodes comparable. */
 static void find_from(struct watched_backend *w, uint64_t from)
 {
-	for (const struct backend_route *at = w->backend->http_routes; at; at = at->next)
-		if (has_one_backend(&at->listener->routes[at->index]) &&
-			find_for_route(w, at->listener, at->index, from))
-			return;
+	if (find_among(w, from, true))
+		w->is_pinned |= w->group.spreads && has_unspread_route(w);
+	else
+		find_among(w, from, false);
 }
 
 void outliers_find_partner(struct watched_backend *w)

@@ -242,6 +242,7 @@ static bool build_backend(struct snapshot_backend *vb, const struct backend *b,
 		return false;
 	}
 	vb->failing_open = choice == CHOICE_DOWN || choice == CHOICE_ELSEWHERE;
+	vb->uses_backups = choice == CHOICE_BACKUP;
 	vb->restart = (uint8_t)b->restart.state;
 	vb->doubts_ended = b->restart.doubts_ended;
 	for (size_t i = 0; i < b->n_servers; i++)

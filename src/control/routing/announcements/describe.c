@@ -1,5 +1,6 @@
 /* Derives this node's announcement from its routes, certificates and servers. */
 #include "config/protection/listing.h"
+#include "config/routing/nodes.h"
 #include "config/sites/fallback.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
@@ -263,13 +264,12 @@ static bool has_no_retries(const struct servers *servers, const struct config_ro
 	return false;
 }
 
-static bool may_wait(const struct description *d, const struct config_route *r)
+/* Returns NULL after a failed publish, when the snapshot is older than the routes. */
+static const struct snapshot *current_snapshot(const struct description *d)
 {
 	const struct snapshot *v = servers_snapshot(d->servers);
 
-	/* After a failed publish, the snapshot can be older than the route. */
-	return v->config == d->deps->process->config &&
-	       forwarding_route_may_wait(v, v->generation, r);
+	return v->config == d->deps->process->config ? v : NULL;
 }
 
 /* A route that yields to a member stays listed. Otherwise two nodes that add the same public path to
@@ -279,6 +279,7 @@ static void put_route(void *arg, struct announced_route *entry, const struct con
 	struct description *d = arg;
 	struct claim claim;
 	bool yields = from && is_claimed(d, from, &claim);
+	const struct snapshot *v = current_snapshot(d);
 	uint8_t nodes[UINT8_MAX];
 
 	if (from && config_route_is_fallback(from))
@@ -289,9 +290,14 @@ static void put_route(void *arg, struct announced_route *entry, const struct con
 		entry->flags |= ANNOUNCED_USABLE;
 	entry->flags |= from && rewrites_path(d->listener, from) ? ANNOUNCED_REWRITES : 0;
 	entry->flags |= from && has_no_retries(d->servers, from) ? ANNOUNCED_NO_RETRIES : 0;
-	entry->flags |= from && may_wait(d, from) ? ANNOUNCED_WAITS : 0;
+	entry->flags |= from && v && forwarding_route_may_wait(v, v->generation, from)
+				? ANNOUNCED_WAITS
+				: 0;
 	entry->flags |= yields ? ANNOUNCED_YIELDS : 0;
 	entry->extra = forwarding_encode_nodes(from, nodes);
+	if (v && config_route_spreads(from))
+		entry->extra = forwarding_encode_copy(
+			forwarding_own_copy(v, v->generation, from), entry->extra, nodes);
 	if (!yields || claim.source->node)
 		announcement_put_route(&d->routes, entry);
 	entry->extra = span_of(NULL, 0);

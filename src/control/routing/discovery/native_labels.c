@@ -41,24 +41,39 @@ static void read_restart_wait(struct scan *r, struct container *c, const char *v
 		c->restart_wait_ms = ms;
 }
 
+static void read_spread(struct scan *r, struct container *c, const char *value)
+{
+	bool is_on = strcasecmp(value, "true") == 0;
+
+	if (!is_on && strcasecmp(value, "false") != 0)
+		scan_note_label(r, c, NATIVE_SPREAD, span_str(value), "true or false; using false");
+	else if (is_on && !c->has_http)
+		scan_note(r, c, NATIVE_SPREAD ": not applied: only HTTP requests are forwarded");
+	else
+		c->spreads = is_on;
+}
+
 void native_labels_read(struct scan *r, struct container *c)
 {
 	const char *label, *unknown = NULL;
 	json_t *value;
 
 	c->restart_wait_ms = r->out->settings.restart_wait_ms;
+	c->spreads = false;
 	json_object_foreach(c->labels, label, value)
 	{
 		if (strcasecmp(label, "aegislb.nodes") == 0 && json_is_string(value))
 			read_nodes(r, c, json_string_value(value));
 		else if (strcasecmp(label, NATIVE_RESTART_WAIT) == 0 && json_is_string(value))
 			read_restart_wait(r, c, json_string_value(value));
+		else if (strcasecmp(label, NATIVE_SPREAD) == 0 && json_is_string(value))
+			read_spread(r, c, json_string_value(value));
 		else if (traefik_below(label, "aegislb"))
 			unknown = label;
 	}
 	if (unknown)
 		scan_note(r, c,
-			"%s: not applied: check the spelling; expected aegislb.nodes "
-			"or " NATIVE_RESTART_WAIT,
+			"%s: not applied: check the spelling; expected "
+			"aegislb.nodes, " NATIVE_SPREAD " or " NATIVE_RESTART_WAIT,
 			scan_printable(r, unknown));
 }

@@ -270,6 +270,8 @@ static void resolve(struct scan *r, struct traefik_object *o, struct router *rou
 	if (router->container->nodes.n > 0 && text_starts(action, "backend"))
 		action = arena_printf(r->arena, "%snodes = %s; ", action,
 			traefik_quote_list(r->arena, router->container->nodes));
+	if (router->container->spreads && !router->is.is_tcp && text_starts(action, "backend"))
+		action = arena_printf(r->arena, "%sspread = true; ", action);
 	router->then = arena_printf(r->arena, "%s%s", action, chain.keys);
 	router->middleware = router->is.is_tcp ? NULL : chain.keys;
 }
@@ -417,6 +419,10 @@ static void read_container(struct scan *r, struct container *c, struct routers *
 		scan_note(r, c,
 			"aegislb.nodes: not applied: the container has no router; set nodes on its "
 			"site");
+	if (c->spreads && routers->n == before.n)
+		scan_note(r, c,
+			"aegislb.spread: not applied: the container has no router; "
+			"set spread on its site");
 	if (!is_exceeded(r, &routers->used))
 		return;
 	r->out->middleware.n = n_middleware;

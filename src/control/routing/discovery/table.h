@@ -67,6 +67,7 @@ struct container {
 	const char *affects;	   /* its hosts and backends, as in a problem */
 	struct traefik_list backends;
 	struct traefik_list nodes; /* none: every node */
+	bool spreads;		   /* aegislb.spread */
 	bool is_resumed;	   /* see scan_is_resumed() */
 	uint64_t restart_wait_ms;
 	/* The ID of the container that owns its address, and the network. NULL with host networking. */

@@ -211,8 +211,7 @@ static const struct http_handler handler = {timeout_ms, time_out, http_proxy_rel
 
 /* --- the beginning of the wait --- */
 
-/* Keeps the part of the body that an attempt has read, as when a server has closed on a PUT. */
-static void keep_body(struct http_exchange *x)
+void restart_keep_body(struct http_exchange *x)
 {
 	struct buffers *pool = http_conn_pool(x->conn);
 	struct proxy_request *p = x->proxy;
@@ -244,7 +243,7 @@ static void note_rate_limits(struct http_exchange *x)
 
 static void forget_attempts(struct http_exchange *x)
 {
-	keep_body(x);
+	restart_keep_body(x);
 	note_rate_limits(x);
 	http_exchange_undo_middleware(x);
 	if (x->hop)

@@ -28,6 +28,7 @@
  * - One with is_member_check is never queued, but restart_route_again() can make it FAILED.
  * - `since` is set when the request is first queued or routed again, and stays set. Only from then on can
  *   it have a `body`, is_rate_counted or is_challenge_passed. These three are independent of each other.
+ *   A request with `spread` that a member has not served can have a `body` too.
  * - is_session_counted is set only between the end of a wait and the choice of the next backend. */
 #ifndef DATA_PROXY_RESTART_WAIT_H
 #define DATA_PROXY_RESTART_WAIT_H
@@ -62,5 +63,9 @@ enum http_proxy_state restart_wait(struct http_exchange *x);
 
 /* Runs HTTP_PHASE_RESTART. */
 enum http_proxy_state restart_step(struct http_exchange *x);
+
+/* Keeps the part of the body that an attempt has read, as when a server has closed on a PUT, so that the request
+ * can be routed again. */
+void restart_keep_body(struct http_exchange *x);
 
 #endif

@@ -521,18 +521,19 @@ enum http_diversion hop_divert(struct http_exchange *x, struct match_input *in, 
 		is_usable &= !hop_has_failed(proxy, slot);
 	if (b->ejection.state != OUTLIER_IN_SERVICE && b->conf)
 		is_usable &= stays_despite_ejection(x, in, b, r, cookie);
-	if (r->spread && spread_choose(x, in, route, is_usable, x->hop ? x->hop->tried : NULL,
-				 x->hop ? x->hop->n_tried : 0))
-		return HTTP_LOCAL;
-	/* Choosing a member searches the routes of all nodes, so an ordinary request skips it. */
-	if (!is_usable || cookie == HOP_COOKIE_OTHER || is_contested(x, in, route) ||
-		(r->n_nodes > 0 && config_route_leaves_out(r, in->generation->config->node)))
-		result = divert(x, in, route, is_usable);
-	if (result == HTTP_LOCAL)
-		keep_head(x, in);
+	if (!r->spread || !spread_choose(x, in, route, is_usable, x->hop ? x->hop->tried : NULL,
+				  x->hop ? x->hop->n_tried : 0)) {
+		/* Choosing a member searches the routes of all nodes, so an ordinary request skips it. */
+		if (!is_usable || cookie == HOP_COOKIE_OTHER || is_contested(x, in, route) ||
+			(r->n_nodes > 0 &&
+				config_route_leaves_out(r, in->generation->config->node)))
+			result = divert(x, in, route, is_usable);
+		if (result == HTTP_LOCAL)
+			keep_head(x, in);
+	}
 	x->retires_on_failure = forwarding_of(in->snapshot)->is_marked_down &&
-				result == HTTP_LOCAL && cookie == HOP_COOKIE_NONE &&
-				hop_is_up_elsewhere(x, in, r);
+				result == HTTP_LOCAL && !x->spread.to &&
+				cookie == HOP_COOKIE_NONE && hop_is_up_elsewhere(x, in, r);
 	return result;
 }
 

@@ -11,7 +11,6 @@
 #include "control/core/workers/workers.h"
 #include "control/failover/mirror/mirror.h"
 #include "control/failover/vip/vip.h"
-#include "control/monitoring/stats/outlier_report.h"
 #include "control/monitoring/stats/responses.h"
 #include "control/monitoring/stats/sampler.h"
 #include "control/monitoring/stats/status.h"
@@ -86,9 +85,9 @@ static void write_server(struct command *cmd, const struct server *s)
 		textbuf_fmt(cmd->out, ", last check %s %s",
 			check_statuses[s->last_check.status].haproxy, last_check_text(s, text));
 	textbuf_fmt(cmd->out, ", %u sessions%s\n", active,
-		outlier_report_is_ejected(s) ? ", ejected"
-		: outlier_report_is_hung(s)  ? ", hung"
-					     : "");
+		server_is_ejected(s) ? ", ejected"
+		: server_is_hung(s)  ? ", hung"
+				     : "");
 }
 
 /* --- a backend --- */

@@ -273,6 +273,10 @@ bool server_is_up(const struct server *s);
 /* Returns whether the server is up, ready and has a nonzero weight. */
 bool server_is_usable(const struct server *s);
 
+/* A server that is down, drained or in maintenance is neither. A returning server is still ejected. */
+bool server_is_ejected(const struct server *s);
+bool server_is_hung(const struct server *s);
+
 /* Returns this node's name if the server belongs to this node alone, or else NULL. In a cluster of
  * several machines, that is a server on loopback or a UNIX socket, or a discovered container. */
 const char *server_home(const struct config *c, const struct server *s);

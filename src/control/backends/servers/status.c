@@ -116,6 +116,21 @@ bool server_is_usable(const struct server *s)
 	return s->admin == SERVER_READY && s->weight > 0 && server_is_up(s);
 }
 
+static bool is_up_and_ready(const struct server *s)
+{
+	return s->admin == SERVER_READY && server_is_up(s);
+}
+
+bool server_is_ejected(const struct server *s)
+{
+	return s->outlier.state != OUTLIER_IN_SERVICE && is_up_and_ready(s);
+}
+
+bool server_is_hung(const struct server *s)
+{
+	return s->outlier.is_hung && s->outlier.state == OUTLIER_IN_SERVICE && is_up_and_ready(s);
+}
+
 size_t backend_usable(const struct backend *b, bool backup)
 {
 	size_t n = 0;

@@ -7,7 +7,6 @@
 #include "control/monitoring/alerts/alerts.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/failures/route.h"
-#include "control/monitoring/stats/outlier_report.h"
 
 #include <stdlib.h>
 
@@ -84,7 +83,7 @@ void exchanges_on_failures(struct exchanges *e, const struct failure *all, size_
 static uint64_t outage_us(const struct backend *b, struct mono now)
 {
 	for (size_t i = 0; i < b->n_servers; i++)
-		if (outlier_report_is_hung(b->servers[i]))
+		if (server_is_hung(b->servers[i]))
 			return UINT64_MAX;
 	if (b->restart.state != RESTART_NONE)
 		return 1 + backend_unready_us(b, now);

@@ -9,7 +9,6 @@
 #include "control/failover/vip/vip.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/failures/route.h"
-#include "control/monitoring/stats/outlier_report.h"
 #include "control/monitoring/stats/sampler.h"
 #include "control/routing/discovery/discovery.h"
 #include "net/local_addr.h"
@@ -445,7 +444,7 @@ static void report_outlier(const struct pass *p, const struct server *s, const c
 		[OUTLIER_SILENT] = "check the service's log, or restart it",
 		[OUTLIER_SLOW] = "check the service's load",
 	};
-	bool is_hung = outlier_report_is_hung(s);
+	bool is_hung = server_is_hung(s);
 	const char *remedy = remedies[is_hung ? OUTLIER_SILENT : s->outlier.cause];
 	/* An alert's subject already names the node. */
 	const char *home = p->list->for_alerts ? NULL : server_home(p->deps->process->config, s);
@@ -476,7 +475,7 @@ static void check_server(struct pass *p, const struct server *s)
 			s->admin == SERVER_DRAIN ? "drain" : "maintenance", name);
 	if (s->checks_enabled && s->last_check.status == CHECK_SOCKET)
 		p->unchecked = s;
-	if (outlier_report_is_ejected(s) || outlier_report_is_hung(s))
+	if (server_is_ejected(s) || server_is_hung(s))
 		return report_outlier(p, s, name);
 	if (!server_is_up(s) || fails_its_checks(s))
 		report_health(p, s, name);

@@ -4,7 +4,6 @@
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
 #include "control/core/workers/workers.h"
-#include "control/monitoring/stats/outlier_report.h"
 #include "runtime/forwarding/cover.h"
 
 #include <stddef.h>
@@ -288,13 +287,13 @@ static uint64_t server_usable(const struct subsystems *deps, const struct server
 static uint64_t server_ejected(const struct subsystems *deps, const struct server *s)
 {
 	(void)deps;
-	return outlier_report_is_ejected(s);
+	return server_is_ejected(s);
 }
 
 static uint64_t server_hung(const struct subsystems *deps, const struct server *s)
 {
 	(void)deps;
-	return outlier_report_is_hung(s);
+	return server_is_hung(s);
 }
 
 static uint64_t server_weight(const struct subsystems *deps, const struct server *s)

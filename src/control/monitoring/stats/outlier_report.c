@@ -3,24 +3,9 @@
 #include "control/core/json.h"
 #include "log/log.h"
 
-static bool is_up_and_ready(const struct server *s)
-{
-	return s->admin == SERVER_READY && server_is_up(s);
-}
-
-bool outlier_report_is_ejected(const struct server *s)
-{
-	return s->outlier.state != OUTLIER_IN_SERVICE && is_up_and_ready(s);
-}
-
-bool outlier_report_is_hung(const struct server *s)
-{
-	return s->outlier.is_hung && s->outlier.state == OUTLIER_IN_SERVICE && is_up_and_ready(s);
-}
-
 static const char *state_name(const struct server *s)
 {
-	return outlier_report_is_ejected(s) ? "ejected" : outlier_report_is_hung(s) ? "hung" : NULL;
+	return server_is_ejected(s) ? "ejected" : server_is_hung(s) ? "hung" : NULL;
 }
 
 static uint64_t since_wall_us(const struct server *s)
@@ -49,7 +34,7 @@ json_t *outlier_report_json(const struct server *s)
 	if (!state)
 		return json_null();
 	return json_pack("{s:s,s:s,s:o,s:s,s:o}", "state", state, "cause",
-		outlier_cause_name(outlier_report_is_hung(s) ? OUTLIER_SILENT : o->cause), "since",
+		outlier_cause_name(server_is_hung(s) ? OUTLIER_SILENT : o->cause), "since",
 		json_time(since_wall_us(s)), "evidence", o->evidence, "returning_percent",
 		o->state == OUTLIER_RETURNING ? json_integer(o->share) : json_null());
 }

@@ -156,12 +156,17 @@ static inline bool is_cleared(
 }
 
 /* Tests whether a sibling's status for g->page is what visitors need. */
-bool outlier_status_fits(const struct outlier_group *g, unsigned status);
+bool outlier_status_fits(
+	const struct outlier_group *g, const struct outlier_server *s, unsigned status);
 
 /* --- visitors.c: when bound clients leave --- */
 
 void outlier_note_giving_up(
 	struct outlier_server *s, const struct outlier_sighting *sighting, struct mono now);
+
+/* Tests whether g->hosts[i] must stay known, because the server's tests have yet to decide about its clients. */
+bool outlier_host_awaits_verdict(
+	const struct outlier_group *g, const struct outlier_server *s, size_t i);
 
 /* Sets `dead_since`, and tests the other hosts before that. */
 void outlier_visitors_step(struct outlier_group *g, struct outlier_server *s);

@@ -61,6 +61,8 @@ struct outlier_suspect {
 	struct outlier_page page;
 	struct mono last_at;	     /* of its failures; zero: there is no suspect */
 	uint64_t failures, requests; /* the latter are those of its host */
+	uint32_t client;	     /* of the first failure */
+	bool has_two_clients;
 };
 
 struct outlier_host {
@@ -110,10 +112,11 @@ struct outlier_server {
 	uint64_t untested_failures;
 	unsigned tests_failed, tests_passed; /* a series of failed tests, and the passes since */
 	struct mono series_since;
-	bool is_excused;	  /* the witness has not passed either */
-	struct mono confirmed_at; /* the start of the witness's test */
-	uint64_t witness_ms;	  /* what the sibling's fastest test took */
-	bool has_refuge;	  /* a sibling that would get its clients has just passed a test */
+	struct mono maintenance_at; /* of the last test with that result */
+	bool is_excused;	    /* the witness has not passed either */
+	struct mono confirmed_at;   /* the start of the witness's test */
+	uint64_t witness_ms;	    /* what the sibling's fastest test took */
+	bool has_refuge; /* a sibling that would get its clients has just passed a test */
 	/* private, for visitors.c */
 	struct outlier_stall stall;
 	struct mono dead_since; /* it has failed its visitors for long enough; zero: it has not */

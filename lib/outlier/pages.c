@@ -2,8 +2,11 @@
  * If "/" works, it can be a page that has worked and now fails for many of the host's visitors. */
 #include "outlier/internal.h"
 
+#include <string.h>
+
 enum {
 	FAILURES_MIN = 5,
+	LONE_FAILURES_MIN = 15, /* of one client, who may be retrying a job that has side effects */
 	REQUESTS_PER_FAILURE = 10,
 	REQUESTS_MAX = 400, /* older requests count less */
 	CLEARED_MS = 30000,
@@ -11,19 +14,28 @@ enum {
 
 /* --- reports --- */
 
+/* Scanners ask for an IP address, and get a default page that outlives the application. */
+static bool is_address(const char *host)
+{
+	return host[0] == '[' || host[strspn(host, "0123456789.:")] == '\0';
+}
+
 /* Hosts with bad requests replace only each other, so that a scanner's invented names cannot displace a
  * host that works. */
-static void remember_host(struct outlier_group *g, const struct outlier_page *root,
-	enum outlier_sighting_kind kind, struct mono now)
+static void remember_host(struct outlier_group *g, const struct outlier_server *s,
+	const struct outlier_page *root, enum outlier_sighting_kind kind, struct mono now)
 {
-	struct outlier_host *half =
-		g->hosts + (kind == OUTLIER_SAW_SUCCESS ? 0 : OUTLIER_HOSTS / 2);
-	struct outlier_host *at = half;
+	size_t first = kind == OUTLIER_SAW_SUCCESS ? 0 : OUTLIER_HOSTS / 2;
+	struct outlier_host *at = NULL;
 
-	for (struct outlier_host *h = half; h < half + OUTLIER_HOSTS / 2; h++)
-		at = h->seen_at.us < at->seen_at.us ? h : at;
+	for (size_t i = first; i < first + OUTLIER_HOSTS / 2; i++)
+		if (!(s && outlier_host_awaits_verdict(g, s, i)) &&
+			(!at || g->hosts[i].seen_at.us < at->seen_at.us))
+			at = &g->hosts[i];
 	for (struct outlier_host *h = g->hosts; h < g->hosts + OUTLIER_HOSTS; h++)
 		at = h->page.host_id == root->host_id ? h : at;
+	if (!at || (kind == OUTLIER_SAW_SUCCESS && is_address(root->host)))
+		return;
 	if (at->page.host_id != root->host_id)
 		at->bad_at = (struct mono){0};
 	at->page = *root;
@@ -48,8 +60,10 @@ static void note_failed_page(
 	if (p->last_at.us != 0 && id == id_of(&p->page)) {
 		p->failures += sighting->weight;
 		p->last_at = now;
+		p->has_two_clients |= sighting->client != p->client;
 	} else if (!has_share(p)) {
-		*p = (struct outlier_suspect){sighting->page, .last_at = now, .failures = 1};
+		*p = (struct outlier_suspect){
+			sighting->page, .last_at = now, .failures = 1, .client = sighting->client};
 	}
 }
 
@@ -60,7 +74,7 @@ void outlier_saw(struct outlier_group *g, struct outlier_server *s,
 
 	root.path[0] = '\0';
 	if (sighting->kind != OUTLIER_SAW_LATE)
-		remember_host(g, &root, sighting->kind, now);
+		remember_host(g, s, &root, sighting->kind, now);
 	if (!s || sighting->kind == OUTLIER_SAW_SUCCESS)
 		return;
 	if (sighting->kind == OUTLIER_SAW_FAILURE)
@@ -88,7 +102,7 @@ void outlier_pages_step(const struct outlier_group *g, struct outlier_server *s)
 	/* The first step may have requests from long before the failure. */
 	p->requests +=
 		p->requests == 0 ? 1 : s->added[OUTLIER_BY_HOST + p->page.host_id % OUTLIER_HOSTS];
-	if (p->requests > REQUESTS_MAX && p->failures > 2 * FAILURES_MIN) {
+	if (p->requests > REQUESTS_MAX && p->failures > 2 * LONE_FAILURES_MIN) {
 		p->requests /= 2;
 		p->failures /= 2;
 	}
@@ -96,7 +110,9 @@ void outlier_pages_step(const struct outlier_group *g, struct outlier_server *s)
 
 static bool is_suspected(const struct outlier_server *s)
 {
-	return has_share(&s->suspect) && s->suspect.failures >= FAILURES_MIN;
+	return has_share(&s->suspect) &&
+	       s->suspect.failures >=
+		       (s->suspect.has_two_clients ? FAILURES_MIN : LONE_FAILURES_MIN);
 }
 
 /* Other clients need no such test, because their requests show how the siblings do. */
@@ -125,15 +141,27 @@ void outlier_clear_page(const struct outlier_group *g, struct outlier_server *s,
 
 /* --- the sibling's status --- */
 
+/* Tests whether "/", which has never worked, may be all that fails. */
+static bool serves_other_pages(const struct outlier_server *s)
+{
+	return s->tests_failed > 0 && has_served_in_series(s) && s->suspect.last_at.us == 0;
+}
+
 /* A copy that is not deployed responds too: with 403, 404, a welcome page or a redirect to its installer. */
-bool outlier_status_fits(const struct outlier_group *g, unsigned status)
+bool outlier_status_fits(
+	const struct outlier_group *g, const struct outlier_server *s, unsigned status)
 {
 	unsigned history = g->page.history, kinds = history & OUTLIER_KINDS;
 
 	if (!is_root(&g->page))
 		return status / 100 == 2;
-	if (status == 0 || (kinds == 0 && !(history & OUTLIER_HAS_WORKED)))
+	/* Visitors may log in with a header that tests lack. If nothing works, they have nothing to lose. */
+	if (status / 100 == 4 && outlier_kind_of(status) != OUTLIER_GAVE_NOTHING &&
+		(has_lasted(g, s->failing_since, MAINTENANCE_MS) ||
+			has_lasted(g, s->silence.since, MAINTENANCE_MS)))
 		return true;
+	if (status == 0 || (kinds == 0 && !(history & OUTLIER_HAS_WORKED)))
+		return status < 400 || !serves_other_pages(s);
 	/* If only visitors with cookies have asked, a test request may be asked to log in. */
 	if (history & OUTLIER_HAS_WORKED)
 		kinds = OUTLIER_GAVE_PAGE |

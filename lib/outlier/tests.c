@@ -7,6 +7,7 @@ enum {
 	FIRST_TEST_MS = 250,
 	FAILED_RETEST_MS = 1000,
 	WITNESS_GAP_MS = 10000, /* once an ejection has done all that it can */
+	PATH_GAP_MAX_MS = 60000,
 	RECENT_MS = 5000,
 	SERIES_MS = 6000, /* for the witness to confirm a fault of a server that still serves */
 };
@@ -53,6 +54,7 @@ void outlier_tested(const struct outlier_group *g, struct outlier_server *s,
 		return;
 	}
 	s->silence = (struct outlier_wait){0};
+	s->maintenance_at = test.is_maintenance ? now : s->maintenance_at;
 	/* Clients may still be giving up on a server that takes this long. */
 	if (s->test.took_ms < HUNG_MS || s->stall.n_clients < OUTLIER_CLIENTS)
 		s->stall = (struct outlier_stall){0};
@@ -139,9 +141,17 @@ static bool needs_test(const struct outlier_group *g, const struct outlier_serve
 	       s->tests_failed > 0 || s->failed_at.us > s->test.started.us;
 }
 
+static bool has_left_for_path(const struct outlier_group *g, const struct outlier_server *s)
+{
+	return !is_root(&g->page) && outlier_any_leave(&s->status.leavers);
+}
+
 /* Tests are frequent only while their result can soon decide something. */
 static uint64_t gap_ms(const struct outlier_group *g, const struct outlier_server *s)
 {
+	/* A path may have side effects, even while it fails. */
+	if (has_left_for_path(g, s) && s->tests_passed == 0)
+		return at_most(RETEST_MS + ms_since(g, s->dead_since) / 4, PATH_GAP_MAX_MS);
 	if (s->is_confirmed)
 		return s->tests_passed > 0 ? FAILED_RETEST_MS / 2 : FAILED_RETEST_MS;
 	if (s->tests_failed == 0 && outlier_choose_page(g, s) != &s->root)
@@ -172,8 +182,9 @@ static void drop_fruitless_series(struct outlier_group *g, struct outlier_server
 {
 	bool is_over =
 		!is_within(g, s->failed_at, FORGET_MS) || !is_within(g, s->series_since, SERIES_MS);
+	bool is_unwanted = !outlier_page_matters(g, s) && !has_left_for_path(g, s);
 
-	if (s->tests_failed == 0 || s->is_confirmed || s->testing_since.us != 0 ||
+	if (s->tests_failed == 0 || s->testing_since.us != 0 || (s->is_confirmed && !is_unwanted) ||
 		!(is_root(&g->page) ? is_over && has_served_in_series(s)
 				    : is_over || s->is_excused))
 		return;
@@ -208,7 +219,7 @@ static void compare_with_witness(struct outlier_group *g, struct outlier_server 
 		!mono_reached(w.started, since) || !is_within(g, ended, RECENT_MS))
 		return;
 	s->is_excused = w.result != OUTLIER_TEST_PASSED ||
-			(!is_root(&g->page) && !outlier_status_fits(g, w.status));
+			(!is_root(&g->page) && !outlier_status_fits(g, s, w.status));
 	if (s->is_excused) {
 		s->is_confirmed = false;
 		return;
@@ -220,13 +231,15 @@ static void compare_with_witness(struct outlier_group *g, struct outlier_server 
 	s->is_confirmed |= (s->tests_failed >= TESTS && mono_reached(s->test.started, ended)) ||
 			   (ignored_ms >= IGNORED_MS && ignored_ms >= FACTOR * w.took_ms);
 	/* Local servers in service come before another node's. */
-	s->has_refuge = outlier_status_fits(g, w.status) &&
+	s->has_refuge = outlier_status_fits(g, s, w.status) &&
 			(!w.is_remote || g->in_service == (size_t)is_in_service(s));
 }
 
 /* Where all clients are bound to this node, a delay concerns the partner only once they may move. */
 static bool needs_witness(const struct outlier_group *g, const struct outlier_server *s)
 {
+	if (has_left_for_path(g, s))
+		return false;
 	return s->is_confirmed || s->tests_failed > 0 ||
 	       ((g->n > 1 || g->spreads || s->dead_since.us != 0) &&
 		       outlier_ignored_ms(g, s) >= IGNORED_MS / 2);

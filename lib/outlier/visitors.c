@@ -72,14 +72,13 @@ static bool makes_give_up(const struct outlier_group *g, const struct outlier_se
 static bool gives_errors(const struct outlier_group *g, const struct outlier_server *s)
 {
 	const struct outlier_test *t = &s->test;
+	struct mono since = later(later(s->confirmed_at, s->series_since), s->maintenance_at);
 
 	if (s->tests_failed < TESTS || t->result != OUTLIER_TEST_FAILED ||
 		!outlier_page_matters(g, s))
 		return false;
 	if (!t->is_maintenance)
-		return s->is_confirmed &&
-		       mono_reached(t->started,
-			       mono_add_ms(later(s->confirmed_at, s->series_since), ERRORS_MS));
+		return s->is_confirmed && mono_reached(t->started, mono_add_ms(since, ERRORS_MS));
 	/* The application says that it will be back, so anything that works keeps its visitors. */
 	return is_root(&g->page) && !s->has_working_host &&
 	       !is_within(g, s->useful_at, MAINTENANCE_MS) && s->failing_since.us != 0 &&
@@ -121,6 +120,16 @@ void outlier_host_tested(struct outlier_server *s, size_t i, enum outlier_result
 		      : result == OUTLIER_TEST_TIMED_OUT ? TESTS
 							 : 0;
 	s->has_working_host |= t->host_id != 0 && result == OUTLIER_TEST_PASSED;
+}
+
+bool outlier_host_awaits_verdict(
+	const struct outlier_group *g, const struct outlier_server *s, size_t i)
+{
+	const struct outlier_host_test *t = &s->host_tests[i];
+
+	return t->host_id != 0 && t->host_id == g->hosts[i].page.host_id &&
+	       (t->is_running || t->failures > 0) &&
+	       !outlier_leaves(&s->status.leavers, t->host_id);
 }
 
 static bool is_broken_host(const struct outlier_group *g, const struct outlier_server *s, size_t i)
@@ -175,7 +184,10 @@ struct outlier_leavers outlier_find_leavers(
 			continue;
 		n_others++;
 		are_all_broken &= is_broken_host(g, s, i);
-		if (is_broken_host(g, s, i) && is_within(g, h->bad_at, FORGET_MS))
+		/* The "/" of an API may give errors on every server, while its other paths work. */
+		if (is_broken_host(g, s, i) &&
+			(is_within(g, h->bad_at, FORGET_MS) || h->page.history != 0 ||
+				s->tests_failed == 0))
 			add_leaver(&l, h->page.host_id);
 	}
 	return l.all || g->has_one_host || !has_bound_clients(g) ||

@@ -11,7 +11,7 @@ import pytest
 
 from harness import release
 from harness.lab import SLOW, inside, wait_until
-from harness.labs.forward_lab import A, applications, forward_labs
+from harness.labs.forward_lab import A, B, applications, forward_labs, route, routes
 from harness.peers.moody_server import PATIENCE_S, Mood, traffic
 
 VISITORS = [f"10.10.10.{n}" for n in range(71, 75)]
@@ -144,3 +144,80 @@ def test_visitors_stay_while_only_two_of_them_give_up(pair):
     owner, _ = warm_up(pair)
     owner.mood.fault = "hang"
     assert_visitors_stay(pair, 25, sources=VISITORS[:2])
+
+
+def test_a_restart_during_maintenance_moves_nobody(pair):
+    owner, standby = warm_up(pair)
+    with visitors(pair):
+        for fault, seconds in (("maintenance", 7), ("errors", 2), ("maintenance", 2)):
+            owner.mood.fault = fault
+            time.sleep(seconds)
+    assert not standby.mood.requests
+
+
+def test_a_job_that_fails_a_few_times_is_not_run_by_tests(pair):
+    owner, standby = warm_up(pair)
+    owner.mood.spared, owner.mood.fault = ("/",), "errors"
+    for _ in range(8):
+        assert pair.get(A, "/cart").result == 500
+        time.sleep(1)
+    assert {path for _, path, _ in owner.mood.tests + standby.mood.tests} == {"/"}
+
+
+def test_a_path_is_rarely_tested_once_its_visitors_have_left(pair):
+    owner, standby = warm_up(pair)
+    owner.mood.spared, owner.mood.fault = ("/",), "errors"
+    with visitors(pair, ("/", "/cart")):
+        wait_until(lambda: standby.mood.requests, 30, "the move")
+        before = len(owner.mood.tests), len(standby.mood.tests)
+        time.sleep(15)
+    assert len(owner.mood.tests) <= before[0] + 6 and len(standby.mood.tests) == before[1]
+
+
+def override(lab, node, change):
+    """Lets change(handler, status) decide the status of a node's copy."""
+    class Changed(node.mood.handler):
+        def respond(self, status, seconds):
+            super().respond(change(self, status), seconds)
+    lab.stop_application(node, A)
+    lab.start_application(node, A, Changed)
+
+
+def test_clients_with_an_api_key_move_although_a_test_request_is_refused(pair):
+    for node in pair.nodes:
+        override(pair, node, lambda h, status: 401 if status == 200 and "X-Api-Key" not in h.headers else status)
+    owner, standby = pair.start().nodes
+    key = [("X-Api-Key", "secret")]
+    assert pair.get(headers=key).result == owner.name
+    owner.mood.fault = "errors"
+    with moving(standby, 15, 25) as wait, visitors(pair, ("/", "/page"), headers=key):
+        wait()
+
+
+def test_a_front_page_that_never_worked_moves_nobody_to_a_copy_that_is_not_deployed(pair):
+    owner, standby = pair.start().nodes
+    owner.mood.spared, owner.mood.fault, standby.mood.fault = ("/api",), "errors", "undeployed"
+    assert pair.get().result == 500
+    assert_visitors_stay(pair, paths=("/api",))
+
+
+def test_visitors_of_a_second_host_move_before_one_of_them_fails(pair):
+    for node in pair.nodes:
+        node.changes["routes"] = routes(A, route(B, to=A))
+    owner, standby = warm_up(pair)
+    assert pair.get(A, host=B).result == owner.name
+    owner.mood.fault = "errors"
+    with visitors(pair):
+        wait_until(lambda: standby.mood.requests, 30, "the move")
+    assert pair.get(A, "/hook", host=B, body=b"x").result == standby.name
+
+
+def test_visitors_of_many_hosts_move_although_a_default_page_works(pair):
+    hosts = [f"tenant-{n}.aegisagent.ai" for n in range(30)]
+    for node in pair.nodes:
+        node.changes["routes"] = '{ backend = "a"; }'
+    owner, standby = pair.start().nodes
+    assert {pair.get(A, host=host).result for host in (pair.address, *hosts)} == {owner.name}
+    owner.mood.spared, owner.mood.fault = (pair.address,), "errors"
+    with traffic(lambda n: pair.get(A, host=hosts[n % len(hosts)]).result, 0.06) as results:
+        wait_until(lambda: results[-len(hosts):] == [standby.name] * len(hosts), 20, "all hosts to move")

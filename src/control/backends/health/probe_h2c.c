@@ -13,6 +13,7 @@ struct probe_h2c {
 	unsigned status; /* of the response being received */
 	bool answered;	 /* the final response headers are complete */
 	bool closed;	 /* the stream is closed */
+	bool has_retry_after;
 };
 
 /* --- nghttp2 callbacks --- */
@@ -27,6 +28,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 	(void)flags;
 	if (!h->answered && span_eq(span_of(name, name_len), span_str(":status")) && value_len == 3)
 		h->status = (value[0] - '0') * 100u + (value[1] - '0') * 10u + (value[2] - '0');
+	h->has_retry_after |= span_eq(span_of(name, name_len), span_str("retry-after"));
 	return 0;
 }
 
@@ -193,6 +195,11 @@ enum probe_h2c_status probe_h2c_read(
 		return PROBE_H2C_MORE;
 	*ret_why = "the stream was reset";
 	return PROBE_H2C_BAD;
+}
+
+bool probe_h2c_has_retry_after(const struct probe_h2c *h)
+{
+	return h->has_retry_after;
 }
 
 void probe_h2c_end(struct probe_h2c *h)

@@ -28,6 +28,8 @@ size_t probe_h2c_write(struct probe_h2c *h, char *buf, size_t size);
 enum probe_h2c_status probe_h2c_read(
 	struct probe_h2c *h, struct span bytes, unsigned *ret_status, const char **ret_why);
 
+bool probe_h2c_has_retry_after(const struct probe_h2c *h);
+
 /* Ends the session. Call probe_h2c_write() once more. */
 void probe_h2c_end(struct probe_h2c *h);
 

@@ -447,6 +447,7 @@ static enum probe_progress parse_h2c(struct probe *p, size_t n)
 		send_h2c(p);
 		return PROBE_MOVED;
 	case PROBE_H2C_DONE:
+		p->result.has_retry_after = probe_h2c_has_retry_after(p->h2c);
 		return finish_with_code(p, code);
 	case PROBE_H2C_BAD:
 		finish_with_detail(p, CHECK_L7MALFORMED, why);

@@ -85,7 +85,7 @@ struct check_result {
 	char detail[96];      /* may be empty; never contains the server's bytes */
 	bool detail_is_cause; /* the status's own text would mislead */
 	bool hosts_differ;    /* only the site's host passes, or only the server's own */
-	bool has_retry_after; /* the HTTP/1 response has that header */
+	bool has_retry_after; /* the response has that header */
 	bool is_backlog_full; /* of a UNIX socket, which counts as a refused connect */
 	int folder_error;     /* why a folder cannot be opened (paths/folder.h), or 0 */
 	bool lacks_landlock;  /* a folder's helper runs without it */

@@ -76,7 +76,9 @@ struct failure {
 	bool is_test;	     /* a member's test request */
 	bool is_root;	     /* a GET or HEAD of "/" without a query; nodes do not exchange it */
 	bool is_maintenance; /* the server has sent 503 with Retry-After; not exchanged either */
-	char value[16];	     /* of `key` */
+	uint32_t
+		blamed; /* 1 + the slot of the backend whose alert counts it; not exchanged either */
+	char value[16]; /* of `key` */
 	char detail[100];
 	char server[ADDR_TEXT_MAX];
 	struct failure_clue clue;

@@ -37,14 +37,15 @@ static bool has_action(const config_setting_t *route)
 	return false;
 }
 
-/* Tests whether the entry sets an action on which `key`, which is `balance`, `nodes` or `spread`, has no effect. */
+/* Tests whether the entry sets an action on which `key`, which is `balance`, `nodes` or `spread`, has no effect.
+ * Files are not spread with their site, because they may have other ETags on each node. */
 static bool action_ignores(const config_setting_t *entry, const char *key)
 {
 	const char *own;
 
 	for (size_t i = 0; (own = config_action_key(i)) != NULL; i++) {
 		const struct config_action_type *t = config_action_find(own);
-		bool applies = text_eq(key, "balance") ? t->has_application : t->can_be_forwarded;
+		bool applies = text_eq(key, "nodes") ? t->can_be_forwarded : t->has_application;
 
 		if (!applies && config_member(entry, own))
 			return true;

@@ -406,13 +406,14 @@ bool http_chain_filter_response(struct http_exchange *x, struct http_response *r
 {
 	struct http_chain_run *run = x->chain;
 	size_t passed = run->passed;
+	bool is_filtered = x->spread.is_sent && response->upstream; /* by the member */
 
 	response->edits.pool = http_conn_pool(x->conn);
 	while (run->passed > 0) {
 		const struct middleware_hooks *hooks = hooks_at(x, --run->passed);
 		const struct middleware_call call = call_at(x, run->passed);
 
-		if (hooks->on_response && (hooks->only_watches || !x->spread.is_sent) &&
+		if (hooks->on_response && (hooks->only_watches || !is_filtered) &&
 			hooks->on_response(&call, response) != MIDDLEWARE_CONTINUE)
 			return false;
 	}

@@ -124,6 +124,20 @@ static void describe_auth(
 	}
 }
 
+/* A login service that fails gets one alert, however many sites use it. */
+static uint32_t blamed_backend(const struct http_exchange *x, const struct config_route *route)
+{
+	const struct generation *g = http_exchange_generation(x);
+
+	if (x->reason == END_AUTH_UNAVAILABLE && x->auth_backend > 0)
+		return 1u + generation_backend_slot(g, (int)x->auth_backend - 1);
+	if (assignment_has_backend(&x->assigned))
+		return 1u + x->assigned.backend;
+	return route && config_route_has_backends(route) && route->backend >= 0
+		       ? 1u + generation_backend_slot(g, route->backend)
+		       : 0;
+}
+
 void http_failure_of_exchange(struct http_exchange *x)
 {
 	const struct config_listener *l = http_exchange_listener(x);
@@ -147,6 +161,7 @@ void http_failure_of_exchange(struct http_exchange *x)
 		facts.host = span_of(x->log.bytes, x->log.host_len);
 	if (assignment_has_backend(&x->assigned))
 		facts.backend = http_exchange_generation(x)->backends[x->assigned.backend];
+	facts.blamed = blamed_backend(x, route);
 	server = assignment_server(&x->assigned, x->conn->loop);
 	facts.server = server ? &server->addr : NULL;
 	if (!facts.detail && x->reason == END_ANSWER_MALFORMED)

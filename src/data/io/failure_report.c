@@ -150,6 +150,7 @@ static void set_kind(struct failure *f, const struct failure_facts *facts)
 	copy(f->backend, sizeof(f->backend), facts->backend ? facts->backend->name : NULL);
 	copy(f->key, sizeof(f->key), facts->key);
 	f->status = facts->status;
+	f->blamed = facts->blamed;
 	f->is_root = facts->is_root;
 	f->is_maintenance = facts->is_maintenance;
 }
@@ -217,6 +218,7 @@ static bool merge(struct worker_event *batch, const struct failure *f)
 {
 	for (size_t i = SINGLES; i < batch->n; i++) {
 		if (failure_is_same_kind(&batch->items.failed[i], f) &&
+			batch->items.failed[i].blamed == f->blamed &&
 			batch->items.failed[i].is_maintenance == f->is_maintenance) {
 			batch->items.failed[i].count++;
 			batch->items.failed[i].is_root &= f->is_root;

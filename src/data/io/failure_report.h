@@ -34,6 +34,7 @@ struct failure_facts {
 	struct failure_clue clue;
 	const struct addr *peer;       /* of a request's connection; NULL without a request */
 	const char *forwarding_header; /* its name; "" if there are several, NULL if none */
+	uint32_t blamed;	       /* as in struct failure */
 	bool is_test, is_root, is_maintenance;
 };
 

@@ -3,6 +3,7 @@
 import base64
 import collections
 import hashlib
+import http.client
 import os
 import subprocess
 import time
@@ -171,6 +172,30 @@ def test_websockets_and_authenticated_connections(labs):
             ntlm = [("Authorization", "NTLM AAAA")]
             return tuple(client.ask(headers=headers).result for headers in ([], ntlm, ntlm, [], [], []))
     assert {log_in() for _ in range(4)} == {(401, 401, *[name] * 4) for name in EVEN}
+
+
+def test_errors_of_the_first_node_get_the_sites_page_and_headers(labs, tmp_path):
+    (tmp_path / "error.html").write_text("Too large")
+    lab = labs(routes=route(A, SPREAD + f"""max_body = "64k"; headers = {{ response_set = {{ X-Site = "1"; }}; }};
+        error_pages = ( {{ statuses = ["413"]; file = "{tmp_path}/error.html"; }} );""")).start()
+    for _ in range(4):
+        with lab.connect() as client:
+            client.socket.sendall(f"POST /echo HTTP/1.1\r\nHost: {A}\r\nTransfer-Encoding: chunked\r\n\r\n"
+                                  f"{70000:x}\r\n{'x' * 70000}\r\n0\r\n\r\n".encode())
+            response = http.client.HTTPResponse(client.socket)
+            response.begin()
+            assert (response.status, response.getheader("X-Site"), response.read()) == (413, "1", b"Too large")
+
+
+def test_a_folder_of_the_site_is_served_by_the_node_that_the_visitor_reached(labs, tmp_path):
+    """Its files may have other times on each node, and so other ETags."""
+    lab = labs()
+    for node in lab.nodes:
+        (folder := tmp_path / f"www-{node.name}").mkdir()
+        (folder / "name.txt").write_text(node.name)
+        node.changes["routes"] = route(A, SPREAD + f'paths = ( {{ path = "/static"; files = "{folder}"; }} );')
+    lab.start()
+    assert {lab.get(A, "/static/name.txt").content for _ in range(4)} == {b"lb-01"}
 
 
 # --- access rules and limits ---

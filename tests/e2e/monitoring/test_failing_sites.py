@@ -157,11 +157,22 @@ def test_a_503_with_retry_after_is_maintenance_and_raises_no_alert(pair):
     assert alerts(lab) == [("firing", "b")]
 
 
+def test_a_path_that_only_a_stopped_node_has_does_not_count_for_the_rest_of_its_host(pair):
+    lab = pair(routes=routes(A))
+    lab.nodes[1].changes["routes"] = routes(A, route(A, 'path = "/api";', B))
+    lab.start().nodes[1].end()
+    ip(f"address add {OTHER_CLIENT}/24 dev eth0")
+    repeat(lambda: [lab.get(A, "/api", source=source) for source in (CLIENT, OTHER_CLIENT)], 8)
+    assert lab.get(A, "/api").status == 503 and "backend_failing" not in problems(lab.nodes[0])
+
+
 def test_a_failing_login_service_is_one_alert_for_all_its_sites(pair):
     login = f'forward_auth = {{ url = "http://127.0.0.1:{PORTS[B]}/auth"; }};'
-    lab = pair(routes=routes(route(A, login), route(B, login, to=A))).start()
+    lab = pair(routes=routes(route(A, login), route(B, login + 'match = { client = ["10.0.0.0/8"]; };', to=A), B))
+    lab.start()
     set_broken(lab, B, "/auth")
     visit_until(lambda: (lab.get(A), lab.get(B)), lambda: alerts(lab), "the alert")
+    repeat(lambda: (lab.get(A), lab.get(B)), 2)
     assert len(alerts(lab)) == 1 and "auth_unavailable" in problems(lab.nodes[0])["backend_failing"]["text"]
 
 
@@ -255,3 +266,10 @@ def test_a_node_without_docker_is_critical_only_if_visitors_are_affected(pair, t
     assert not json.loads(bare.ask("show alerts json"))["firing"]
     home.kill()
     wait_until(lambda: problems(bare)["discovery_failed"]["severity"] == "critical", 30, "the fault")
+
+
+def test_it_is_a_fault_if_no_node_reaches_docker(pair, tmp_path):
+    lab = pair(routes=routes(B))
+    add_discovery(lab, tmp_path)
+    for node in lab.start().nodes:
+        assert problems(node)["discovery_failed"]["severity"] == "critical" and check(node).returncode == 2

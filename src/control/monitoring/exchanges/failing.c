@@ -1,12 +1,10 @@
 /* Follows the backends whose requests fail, from the workers' reports and counters. */
 #include "control/monitoring/exchanges/internal.h"
 
-#include "config/middleware/settings.h"
 #include "control/backends/servers/restart.h"
 #include "control/core/workers/workers.h"
 #include "control/monitoring/alerts/alerts.h"
 #include "control/monitoring/failures/advice.h"
-#include "control/monitoring/failures/route.h"
 
 #include <stdlib.h>
 
@@ -24,20 +22,14 @@ static uint64_t count_served(const struct exchanges *e, const struct backend *b)
 	return finished > failed ? finished - failed : 0;
 }
 
-/* A login service that fails gets one alert, however many sites use it. */
+/* Returns NULL if the failure has no backend, or a reload has removed it. */
 static const struct backend *backend_to_blame(const struct exchanges *e, const struct failure *f)
 {
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
-	const struct config_listener *l;
-	const struct config_route *r = failure_reason(f) == END_AUTH_UNAVAILABLE
-					       ? failure_route(e->deps.process->config, f, &l)
-					       : NULL;
+	const struct generation *g = servers_snapshot(e->deps.servers)->generation;
+	const struct config_backend *b =
+		f->blamed > 0 && f->blamed <= g->n_backends ? g->backends[f->blamed - 1] : NULL;
 
-	for (size_t i = r ? config_middleware_chain(l, r, chain) : 0; i-- > 0;)
-		if (chain[i]->forward_auth.url)
-			return servers_backend(
-				e->deps.servers, (size_t)chain[i]->forward_auth.backend);
-	return failure_backend(e->deps.process->config, e->deps.servers, f);
+	return b ? servers_find_backend(e->deps.servers, b->name) : NULL;
 }
 
 /* Returns NULL if out of memory. */

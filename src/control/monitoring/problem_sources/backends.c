@@ -8,7 +8,6 @@
 #include "control/core/process.h"
 #include "control/failover/vip/vip.h"
 #include "control/monitoring/failures/advice.h"
-#include "control/monitoring/failures/route.h"
 #include "control/monitoring/stats/sampler.h"
 #include "control/routing/discovery/discovery.h"
 #include "net/local_addr.h"
@@ -16,6 +15,7 @@
 #include "paths/folder.h"
 #include "paths/paths.h"
 #include "runtime/forwarding/cover.h"
+#include "runtime/route.h"
 #include "tls/client_error.h"
 
 #include <errno.h>
@@ -63,6 +63,31 @@ bool problems_is_failing(const struct recent_counts *c, char text[PROBLEM_TEXT_S
 	return exceeds_error_rate(c, c->harmless + (serves_half ? c->dropped : 0), text);
 }
 
+/* Returns the backend that had the failed request, or that would have had it. May return NULL. */
+static const struct backend *backend_of(const struct subsystems *deps, const struct failure *f)
+{
+	const struct config *c = deps->process->config;
+	const struct http_request get = {
+		.method_text = span_str("GET"), .path = span_str(f->path[0] ? f->path : "/")};
+	struct match_input in = {.host = span_str(f->host), .request = &get};
+
+	for (size_t i = 0; f->backend[0] && i < c->n_backends; i++)
+		if (strncmp(c->backends[i].name, f->backend, sizeof(f->backend) - 1) == 0)
+			return servers_backend(deps->servers, i);
+	for (size_t i = 0; !f->backend[0] && i < c->n_listeners; i++) {
+		const struct config_listener *l = &c->listeners[i];
+		int route = l->mode == MODE_HTTP && strncmp(l->name, f->listener,
+							    sizeof(f->listener) - 1) == 0
+				    ? route_find(l, &in, &(size_t){0})
+				    : ROUTE_NONE;
+
+		if (route >= 0 && config_route_has_backends(&l->routes[route]) &&
+			l->routes[route].backend >= 0)
+			return servers_backend(deps->servers, (size_t)l->routes[route].backend);
+	}
+	return NULL;
+}
+
 bool problems_failure_is_fault(void *subsystems, const struct failure_row *row)
 {
 	const struct subsystems *deps = subsystems;
@@ -73,7 +98,7 @@ bool problems_failure_is_fault(void *subsystems, const struct failure_row *row)
 
 	if (row->recent == 0 || failure_blame(f) == BLAME_CLIENT)
 		return false;
-	b = failure_backend(deps->process->config, deps->servers, f);
+	b = backend_of(deps, f);
 	if (!b)
 		return false;
 	/* Successful requests count on other nodes, so the share of failures says nothing here. */

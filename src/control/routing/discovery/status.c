@@ -2,6 +2,7 @@
 #include "control/routing/discovery/internal.h"
 
 #include "config/discovery.h"
+#include "config/protection/table.h"
 #include "control/backends/servers/outage_events.h"
 #include "control/routing/discovery/hints.h"
 #include "control/routing/discovery/outages.h"
@@ -114,14 +115,33 @@ static bool has_stranded_clients(const struct discovery *d, const struct servers
 	return false;
 }
 
-static bool can_forward(const struct servers *servers)
+static bool announces_container(const struct forwarding_listener *l)
+{
+	for (const struct announced_route *r = NULL; (r = route_table_next(l->routes, r));)
+		if (r->flags & ANNOUNCED_DISCOVERED && r->flags & ANNOUNCED_USABLE)
+			return true;
+	return false;
+}
+
+/* Without this evidence, the engine may be unreachable on all nodes. */
+static bool has_containers_elsewhere(const struct discovery *d, const struct servers *servers)
 {
 	const struct snapshot *v = servers_snapshot(servers);
 	const struct forwarding *f = v ? forwarding_of(v) : NULL;
 
-	for (size_t i = 0; f && i < f->n_nodes; i++)
-		if (!f->nodes[i].is_self && f->nodes[i].is_live && f->nodes[i].forwards)
+	for (size_t i = 0; f && i < f->n_listeners; i++) {
+		const struct forwarding_node *n = f->listeners[i].node;
+
+		if (!n->is_self && n->is_live && n->forwards &&
+			announces_container(&f->listeners[i]))
 			return true;
+	}
+	for (size_t i = 0; i < servers_backends(servers); i++) {
+		const struct backend *b = servers_backend(servers, i);
+
+		if (discovery_is_awaited_by(d, b) && backend_forwarded_to(servers, b))
+			return true;
+	}
 	return false;
 }
 
@@ -144,7 +164,7 @@ void discovery_report_problems(
 	if (has_stranded_clients(d, servers)) {
 		p.severity = PROBLEM_CRITICAL;
 		effect = UNCONFIRMED;
-	} else if (!d->table.known && !can_forward(servers)) {
+	} else if (!d->table.known && !has_containers_elsewhere(d, servers)) {
 		p.severity = PROBLEM_CRITICAL;
 	} else if (runs_no_engine(d)) {
 		p.severity = PROBLEM_NOTICE;

@@ -61,6 +61,7 @@ struct outlier_suspect {
 	struct outlier_page page;
 	struct mono last_at;	     /* of its failures; zero: there is no suspect */
 	uint64_t failures, requests; /* the latter are those of its host */
+	uint64_t other_failures;     /* of the host's other pages that have worked */
 	uint32_t client;	     /* of the first failure */
 	bool has_two_clients;
 };

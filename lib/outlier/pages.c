@@ -8,6 +8,7 @@ enum {
 	FAILURES_MIN = 5,
 	LONE_FAILURES_MIN = 15, /* of one client, who may be retrying a job that has side effects */
 	REQUESTS_PER_FAILURE = 10,
+	REQUESTS_PER_WIDE_FAILURE = 100,
 	REQUESTS_MAX = 400, /* older requests count less */
 	CLEARED_MS = 30000,
 };
@@ -43,9 +44,17 @@ static void remember_host(struct outlier_group *g, const struct outlier_server *
 	at->bad_at = kind == OUTLIER_SAW_SUCCESS ? at->bad_at : now;
 }
 
+/* Behind a cached "/", all pages of a site may fail, and each have only a small share. */
+static bool is_widespread(const struct outlier_suspect *p)
+{
+	return 2 * (p->failures + p->other_failures) >= p->requests;
+}
+
 static bool has_share(const struct outlier_suspect *p)
 {
-	return p->last_at.us != 0 && REQUESTS_PER_FAILURE * p->failures >= p->requests;
+	uint64_t weight = is_widespread(p) ? REQUESTS_PER_WIDE_FAILURE : REQUESTS_PER_FAILURE;
+
+	return p->last_at.us != 0 && weight * p->failures >= p->requests;
 }
 
 /* Reports are a sample, so a page that fails often soon gets the place of one that rarely does. */
@@ -64,6 +73,8 @@ static void note_failed_page(
 	} else if (!has_share(p)) {
 		*p = (struct outlier_suspect){
 			sighting->page, .last_at = now, .failures = 1, .client = sighting->client};
+	} else if (sighting->page.host_id == p->page.host_id) {
+		p->other_failures += sighting->weight;
 	}
 }
 
@@ -105,14 +116,20 @@ void outlier_pages_step(const struct outlier_group *g, struct outlier_server *s)
 	if (p->requests > REQUESTS_MAX && p->failures > 2 * LONE_FAILURES_MIN) {
 		p->requests /= 2;
 		p->failures /= 2;
+		p->other_failures /= 2;
 	}
 }
 
 static bool is_suspected(const struct outlier_server *s)
 {
-	return has_share(&s->suspect) &&
-	       s->suspect.failures >=
-		       (s->suspect.has_two_clients ? FAILURES_MIN : LONE_FAILURES_MIN);
+	const struct outlier_suspect *p = &s->suspect;
+
+	if (!has_share(p))
+		return false;
+	if (!p->has_two_clients)
+		return p->failures >= LONE_FAILURES_MIN;
+	return p->failures >= FAILURES_MIN ||
+	       (is_widespread(p) && p->failures + p->other_failures >= LONE_FAILURES_MIN);
 }
 
 /* Other clients need no such test, because their requests show how the siblings do. */

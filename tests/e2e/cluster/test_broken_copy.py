@@ -146,6 +146,15 @@ def test_visitors_stay_while_only_two_of_them_give_up(pair):
     assert_visitors_stay(pair, 25, sources=VISITORS[:2])
 
 
+def test_visitors_move_if_all_pages_fail_behind_a_cached_front_page(pair):
+    owner, standby = warm_up(pair)
+    pages = [f"/product/{n}" for n in range(23)]
+    assert {pair.get(A, path).result for path in pages} == {owner.name}
+    owner.mood.spared, owner.mood.fault = ("/",), "errors"
+    with moving(standby, 5, 30) as wait, visitors(pair, pages):
+        wait()
+
+
 def test_a_restart_during_maintenance_moves_nobody(pair):
     owner, standby = warm_up(pair)
     with visitors(pair):

@@ -1,6 +1,9 @@
 """What the operator of a pair hears when a site fails, restarts, or has its containers on only one node."""
 
 import json
+import os
+import re
+import signal
 import subprocess
 import time
 
@@ -85,7 +88,7 @@ def visit_until(visit, condition, what):
     wait_until(lambda: [visit(), condition()][1], 30, what)
 
 
-def test_a_failing_site_raises_one_alert_and_fails_the_check_on_the_standby(pair):
+def test_a_failing_site_raises_one_alert_and_fails_the_check_on_the_standby(pair, request):
     lab = pair().start()
     owner, standby = lab.nodes
     assert check(standby).returncode == 0
@@ -103,7 +106,8 @@ def test_a_failing_site_raises_one_alert_and_fails_the_check_on_the_standby(pair
     summary = next(r.body["summary"] for r in lab.hook.accepted if r.body["kind"] == "backend_failing")
     assert "with 500" in summary and f"diagnose {A}" in summary
 
-    assert "has taken over" in owner.ask("upgrade")
+    successor = int(re.search(r"Process (\d+) has taken over", owner.ask("upgrade"))[1])
+    request.addfinalizer(lambda: os.kill(successor, signal.SIGKILL))
     repeat(visit, 9)
     assert alerts(lab) == [("firing", "a")]
 

@@ -1,5 +1,6 @@
 #include "http/head.h"
 
+#include "http/bytes.h"
 #include "http/scan.h"
 
 enum { VERSION_LEN = 8 }; /* "HTTP/1.1" */
@@ -319,4 +320,12 @@ enum http_head_status http_head_parse(struct http_head *h, struct span bytes)
 	if (is_invalid_start(h, span_of(bytes.p + h->_line, n - h->_line)))
 		return bad(h, 400, "not an HTTP/1 request line");
 	return unfinished(h, n);
+}
+
+bool http_head_has_named(const struct http_head *h, struct span bytes, const char *name)
+{
+	for (unsigned i = 0; i < h->n_fields; i++)
+		if (http_is(http_part(bytes, h->fields[i].name), name))
+			return true;
+	return false;
 }

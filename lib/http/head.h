@@ -71,6 +71,9 @@ struct http_head {
 void http_head_begin(struct http_head *h, enum http_head_kind kind);
 enum http_head_status http_head_parse(struct http_head *h, struct span bytes);
 
+/* Tests for a header that has no id, in any letter case. */
+bool http_head_has_named(const struct http_head *h, struct span bytes, const char *name);
+
 static inline struct span http_part(struct span bytes, struct http_part part)
 {
 	return span_of(bytes.p + part.at, part.n);

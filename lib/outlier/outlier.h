@@ -115,6 +115,7 @@ struct outlier_server {
 	struct mono series_since;
 	struct mono maintenance_at; /* of the last test with that result */
 	bool is_excused;	    /* the witness has not passed either */
+	struct mono excused_at;	    /* since when */
 	struct mono confirmed_at;   /* the start of the witness's test */
 	uint64_t witness_ms;	    /* what the sibling's fastest test took */
 	bool has_refuge; /* a sibling that would get its clients has just passed a test */

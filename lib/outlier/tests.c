@@ -7,6 +7,7 @@ enum {
 	FIRST_TEST_MS = 250,
 	FAILED_RETEST_MS = 1000,
 	WITNESS_GAP_MS = 10000, /* once an ejection has done all that it can */
+	WITNESS_FAULT_MS = 15000,
 	PATH_GAP_MAX_MS = 60000,
 	RECENT_MS = 5000,
 	SERIES_MS = 6000, /* for the witness to confirm a fault of a server that still serves */
@@ -205,7 +206,7 @@ uint64_t outlier_ignored_ms(const struct outlier_group *g, const struct outlier_
 
 static void compare_with_witness(struct outlier_group *g, struct outlier_server *s)
 {
-	bool is_settled = !is_in_service(s) && s->is_confirmed &&
+	bool is_settled = !is_in_service(s) && s->is_confirmed && !s->is_excused &&
 			  outlier_any_leave(&s->status.leavers) == (s->dead_since.us != 0);
 	struct mono since =
 		later(s->tests_failed > 0 ? s->series_since : wait_of(s)->since, s->dead_since);
@@ -218,10 +219,13 @@ static void compare_with_witness(struct outlier_group *g, struct outlier_server 
 	if (w.result == OUTLIER_UNTESTED || !is_about_page(g, &w) ||
 		!mono_reached(w.started, since) || !is_within(g, ended, RECENT_MS))
 		return;
+	s->excused_at = s->is_excused ? s->excused_at : g->now;
 	s->is_excused = w.result != OUTLIER_TEST_PASSED ||
 			(!is_root(&g->page) && !outlier_status_fits(g, s, w.status));
 	if (s->is_excused) {
-		s->is_confirmed = false;
+		/* A stray error of the witness must not send visitors back. */
+		s->is_confirmed &= outlier_any_leave(&s->status.leavers) &&
+				   is_within(g, s->excused_at, WITNESS_FAULT_MS);
 		return;
 	}
 	s->witness_ms = s->is_confirmed ? at_most(w.took_ms, s->witness_ms) : w.took_ms;

@@ -8,6 +8,9 @@
 enum {
 	/* A host that was removed from the server gets a default page, and would pass for ever. */
 	HOST_MS = 3600000,
+	/* A host's failed tests end just before ERRORS_MS, so that all hosts can move together. */
+	HOST_TESTS = 5,
+	HOST_RETEST_MS = 1000,
 	MANY_HOSTS = 3, /* if so many others are broken too, the unknown ones probably are */
 };
 
@@ -16,9 +19,9 @@ enum {
 /* Returns when the server last responded to a test request, or else zero. */
 static struct mono responded_at(const struct outlier_server *s)
 {
-	return s->test.result == OUTLIER_TEST_TIMED_OUT
-		       ? (struct mono){0}
-		       : mono_add_ms(s->test.started, s->test.took_ms);
+	if (s->test.result == OUTLIER_TEST_TIMED_OUT)
+		return (struct mono){0};
+	return mono_add_ms(s->test.started, s->test.took_ms);
 }
 
 void outlier_note_giving_up(
@@ -100,10 +103,11 @@ static void test_other_hosts(struct outlier_group *g, struct outlier_server *s)
 		bool is_new = t->host_id != h->page.host_id;
 
 		if (!is_other_host(g, h) || outlier_leaves(&s->status.leavers, h->page.host_id) ||
-			(!is_new && (t->is_running || is_within(g, t->started,
-							      t->failures > 0 && t->failures < TESTS
-								      ? WATCH_MS
-								      : RETEST_MS))))
+			(!is_new && (t->is_running ||
+					    is_within(g, t->started,
+						    t->failures > 0 && t->failures < HOST_TESTS
+							    ? HOST_RETEST_MS
+							    : RETEST_MS))))
 			continue;
 		*t = (struct outlier_host_test){
 			h->page.host_id, g->now, true, is_new ? 0 : t->failures};
@@ -117,7 +121,7 @@ void outlier_host_tested(struct outlier_server *s, size_t i, enum outlier_result
 
 	t->is_running = false;
 	t->failures = result == OUTLIER_TEST_FAILED	 ? t->failures + 1
-		      : result == OUTLIER_TEST_TIMED_OUT ? TESTS
+		      : result == OUTLIER_TEST_TIMED_OUT ? HOST_TESTS
 							 : 0;
 	s->has_working_host |= t->host_id != 0 && result == OUTLIER_TEST_PASSED;
 }
@@ -137,8 +141,8 @@ static bool is_broken_host(const struct outlier_group *g, const struct outlier_s
 	const struct outlier_host_test *t = &s->host_tests[i];
 
 	return t->host_id == g->hosts[i].page.host_id &&
-	       (t->failures >= TESTS || (t->is_running && s->tests_failed == 0 &&
-						has_lasted(g, t->started, HUNG_MS)));
+	       (t->failures >= HOST_TESTS || (t->is_running && s->tests_failed == 0 &&
+						     has_lasted(g, t->started, HUNG_MS)));
 }
 
 /* --- leaving --- */

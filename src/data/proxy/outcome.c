@@ -132,7 +132,7 @@ static void describe(const struct http_exchange *x, struct outlier_sighting *s)
 		x, outlier_page_id(host, span_str(""), x->outcome.is_secure), 0);
 	if (s->kind == OUTLIER_SAW_FAILURE && x->outcome.is_testable &&
 		history & OUTLIER_HAS_WORKED && is_printable(x->outcome.path))
-		strcpy(s->page.path, x->outcome.path);
+		memcpy(s->page.path, x->outcome.path, strlen(x->outcome.path));
 	addr_source_key(&x->client, source);
 	s->client = fnv32(FNV32_START, span_of(source, sizeof(source)));
 	s->late_ms = history & OUTLIER_TAKES_LONG ? 0 : (uint32_t)late_ms(x);

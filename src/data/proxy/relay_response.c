@@ -270,14 +270,6 @@ static enum http_relay_state move_first_bytes(struct http_exchange *x)
 	return state;
 }
 
-static bool has_retry_after(const struct http_head *h, struct span bytes)
-{
-	for (unsigned i = 0; i < h->n_fields; i++)
-		if (http_is(http_part(bytes, h->fields[i].name), "retry-after"))
-			return true;
-	return false;
-}
-
 /* Handles the complete response head in x->head. */
 static enum http_relay_state take_head(struct http_exchange *x)
 {
@@ -305,7 +297,8 @@ static enum http_relay_state take_head(struct http_exchange *x)
 	}
 	if (interim && (x->proxy->interim_bytes += x->head.len) > HTTP_HEAD_MAX)
 		return reject_head(x, "too many interim responses");
-	x->is_maintenance = reply.status == 503 && has_retry_after(&x->head, bytes);
+	x->is_maintenance =
+		reply.status == 503 && http_head_has_named(&x->head, bytes, "retry-after");
 	connection_auth_response(x, bytes, &reply);
 	if (!interim)
 		begin_reply_body(x, bytes, &reply);

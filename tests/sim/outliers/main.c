@@ -49,8 +49,8 @@ static void test_healthy(struct tap *t, uint64_t first, uint64_t n, double hours
 
 		sc.is_verbose = n == 1;
 		r = model_run(&sc);
-		/* The visitors of a host move only if another copy of it works. */
-		r.moves += sc.n_broken_hosts == 1 ? 0 : r.host_moves;
+		/* The visitors of a host move only if another copy of it works, and only once. */
+		r.moves += r.host_moves - (sc.n_broken_hosts == 1 && r.host_moves > 0);
 		if (r.moves + r.lost > 0)
 			printf("# seed %" PRIu64 ": %" PRIu64 " ejections, %" PRIu64
 			       " lost; %u servers with %u workers, %.2f requests/s\n",

@@ -543,7 +543,7 @@ struct results model_run(const struct scenario *sc)
 	if (sc->has_provoker)
 		plan(m, us(1), PROVOCATION, 0, 0, 0);
 	if (sc->has_reports)
-		plan(m, us(REPORT_GAP_S / 2), REPORT, 0, 0, 0);
+		plan(m, us(REPORT_GAP_S / 2.0), REPORT, 0, 0, 0);
 	while (agenda_take(&m->agenda, &e) && e.at < us(sc->duration_s)) {
 		m->now = e.at;
 		handle(m, &e);

@@ -416,9 +416,7 @@ static enum probe_progress parse_response(struct probe *p)
 
 	switch (parse_final_head(&head, &bytes)) {
 	case HTTP_HEAD_DONE:
-		for (unsigned i = 0; i < head.n_fields; i++)
-			p->result.has_retry_after |=
-				http_is(http_part(bytes, head.fields[i].name), "retry-after");
+		p->result.has_retry_after = http_head_has_named(&head, bytes, "retry-after");
 		if (p->content && probe_plan_expects(p->plan, head.status))
 			return begin_body(p, &head, bytes);
 		return finish_with_code(p, head.status);

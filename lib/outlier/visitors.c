@@ -194,8 +194,8 @@ struct outlier_leavers outlier_find_leavers(
 				s->tests_failed == 0))
 			add_leaver(&l, h->page.host_id);
 	}
-	return l.all || g->has_one_host || !has_bound_clients(g) ||
-			       (are_all_broken && n_others >= MANY_HOSTS)
-		       ? (struct outlier_leavers){.all = true}
-		       : l;
+	if (l.all || g->has_one_host || !has_bound_clients(g) ||
+		(are_all_broken && n_others >= MANY_HOSTS))
+		return (struct outlier_leavers){.all = true};
+	return l;
 }

@@ -13,7 +13,7 @@
 #include "daemon/privilege.h"
 #include "daemon/start_failure.h"
 #include "daemon/version.h"
-#include "explain/doors/doors.h"
+#include "explain/access/audit.h"
 #include "explain/explain.h"
 #include "log/log.h"
 #include "paths/paths.h"
@@ -168,10 +168,10 @@ static struct config *load_for_start(const char *file, struct config_report *rep
 	struct config *c = config_load_for_start(file, report);
 	bool has_revision = c && c->shared && c->shared->bytes.n > 0;
 
-	c = doors_check(c, report);
+	c = audit_check(c, report);
 	if (c || !has_revision)
 		return c;
-	return doors_check(config_load_without_revision(file, report->errors[0], report), report);
+	return audit_check(config_load_without_revision(file, report->errors[0], report), report);
 }
 
 /* Prints the errors and returns NULL if the configuration is invalid. `channel` is NULL for a check. */
@@ -183,9 +183,9 @@ static struct config *load(
 	if (channel && channel->fd < 0)
 		c = load_for_start(file, report);
 	else if (channel && channel->unusable_alerts[0])
-		c = doors_check(config_load_for_upgrade(file, report), report);
+		c = audit_check(config_load_for_upgrade(file, report), report);
 	else
-		c = doors_check(config_load(file, report), report);
+		c = audit_check(config_load(file, report), report);
 	print_all(log_error_mark(), "", report->errors, report->n_errors);
 	return c;
 }
@@ -225,7 +225,7 @@ static struct config *check_revision(struct config *c, struct config_report *rep
 	if (!without)
 		return c;
 	config_free(c);
-	without = doors_check(without, report);
+	without = audit_check(without, report);
 	print_all(log_error_mark(), "", report->errors, report->n_errors);
 	return without;
 }

@@ -11,8 +11,8 @@ void announcement_put_route(struct wire_writer *w, const struct announced_route 
 	wire_put_u16(w, route->flags);
 	wire_put_u32(w, (uint32_t)route->priority);
 	wire_put_u64(w, route->condition);
-	wire_put_u16(w, (uint16_t)(route->guards.n / ANNOUNCED_GUARD_BYTES));
-	wire_put_bytes(w, route->guards);
+	wire_put_u16(w, (uint16_t)(route->rules.n / ANNOUNCED_RULE_BYTES));
+	wire_put_bytes(w, route->rules);
 	wire_put_u8(w, (uint8_t)route->extra.n);
 	wire_put_bytes(w, route->extra);
 }
@@ -29,7 +29,7 @@ bool announcement_next_route(
 	ret->flags = wire_u16(r);
 	ret->priority = (int32_t)wire_u32(r);
 	ret->condition = wire_u64(r);
-	ret->guards = wire_bytes(r, (size_t)wire_u16(r) * ANNOUNCED_GUARD_BYTES);
+	ret->rules = wire_bytes(r, (size_t)wire_u16(r) * ANNOUNCED_RULE_BYTES);
 	ret->extra = wire_bytes(r, wire_u8(r));
 	r->failed |= bytes.n > ANNOUNCED_PATH_MAX;
 	if (r->failed)

@@ -6,27 +6,27 @@
 #include "base/wire.h"
 
 /* An encoded guard is its kind and a 64-bit digest of its settings. */
-enum { ANNOUNCED_GUARD_BYTES = 9 };
+enum { ANNOUNCED_RULE_BYTES = 9 };
 
-enum announced_guard {
-	ANNOUNCED_GUARD_OTHER,
-	ANNOUNCED_GUARD_ALLOW,
-	ANNOUNCED_GUARD_DENY,
-	ANNOUNCED_GUARD_AUTH,
-	ANNOUNCED_GUARD_FORWARD_AUTH,
-	ANNOUNCED_GUARD_CLIENT_CERT,
-	ANNOUNCED_GUARD_REFUSAL,
-	ANNOUNCED_GUARD_LIMIT = 128, /* kinds with this bit limit clients; others restrict access */
-	ANNOUNCED_GUARD_RATE_LIMIT,
-	ANNOUNCED_GUARD_IN_FLIGHT,
-	ANNOUNCED_GUARD_MAX_BODY,
-	ANNOUNCED_GUARD_CHALLENGE,
-	ANNOUNCED_GUARD_AUTO_BAN,
+enum announced_rule {
+	ANNOUNCED_RULE_OTHER,
+	ANNOUNCED_RULE_ALLOW,
+	ANNOUNCED_RULE_DENY,
+	ANNOUNCED_RULE_AUTH,
+	ANNOUNCED_RULE_FORWARD_AUTH,
+	ANNOUNCED_RULE_CLIENT_CERT,
+	ANNOUNCED_RULE_REFUSAL,
+	ANNOUNCED_RULE_LIMIT = 128, /* kinds with this bit limit clients; others restrict access */
+	ANNOUNCED_RULE_RATE_LIMIT,
+	ANNOUNCED_RULE_IN_FLIGHT,
+	ANNOUNCED_RULE_MAX_BODY,
+	ANNOUNCED_RULE_CHALLENGE,
+	ANNOUNCED_RULE_AUTO_BAN,
 };
 
 enum announced_route_flag {
 	/* The entry is no route. It has the listener's guards for the hosts of its pattern. */
-	ANNOUNCED_HOST_GUARDS = 1,
+	ANNOUNCED_HOST_RULES = 1,
 	ANNOUNCED_EXACT = 2,	   /* the path is not a prefix */
 	ANNOUNCED_ALL_ENDINGS = 4, /* "/admin" also matches "/adminer" */
 	ANNOUNCED_DISCOVERED = 8,
@@ -51,7 +51,7 @@ struct announced_route {
 	uint16_t flags;
 	int32_t priority;
 	uint64_t condition; /* a digest; 0: none */
-	struct span guards;
+	struct span rules;
 	struct span extra; /* up to 255 bytes, for fields of later versions */
 };
 

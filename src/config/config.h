@@ -22,7 +22,7 @@
 
 struct admin_public;
 struct config_middleware;
-struct config_protection;
+struct listener_access;
 struct config_shared;
 struct stream_keepalive;
 struct tls_client;
@@ -106,8 +106,8 @@ struct config_listener {
 	size_t n_allow, n_deny;
 	const struct addr_set *allow_set, *deny_set; /* the same networks, for lookups */
 	uint64_t allow_digest, deny_digest;
-	const struct config_protection *protection; /* config/protection/prepare.h */
-	const struct addr_prefix *trusted_proxies;  /* their forwarding headers are kept */
+	const struct listener_access *access;	   /* config/access/prepare.h */
+	const struct addr_prefix *trusted_proxies; /* their forwarding headers are kept */
 	size_t n_trusted_proxies;
 	const char *client_address_header; /* names the client behind a proxy; NULL: the peer */
 	uint32_t omitted_headers;	   /* not in forwarded_headers; bit N is http_field_id N */
@@ -328,7 +328,7 @@ struct config {
 	const char **identity_headers; /* carry certificate subjects; removed on every listener */
 	size_t n_identity_headers;
 	const struct config_listed_warnings *warnings; /* see config/reader/errors.h */
-	const struct open_door *open_doors;	       /* a list; see explain/doors/doors.h */
+	const struct audit_finding *findings;	       /* a list; see explain/access/audit.h */
 	struct redact_secrets secrets; /* to mask in what is quoted from a response */
 	uint64_t digest;	       /* compared between nodes: config/digest.h */
 	struct span sections; /* by which nodes name their differences: config/sections.h */

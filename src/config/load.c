@@ -2,6 +2,7 @@
 
 #include "config/load.h"
 
+#include "config/access/prepare.h"
 #include "config/check.h"
 #include "config/digest.h"
 #include "config/discovery.h"
@@ -9,7 +10,6 @@
 #include "config/middleware/group.h"
 #include "config/middleware/status_actions.h"
 #include "config/print.h"
-#include "config/protection/prepare.h"
 #include "config/reader/errors.h"
 #include "config/reader/keys.h"
 #include "config/reader/parse.h"
@@ -394,7 +394,7 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 	if (r->errors->n_errors == 0)
 		config_add_discovered(r, root);
 	if (r->errors->n_errors == 0)
-		config_prepare_protection(r, root);
+		access_prepare(r, root);
 	if (r->errors->n_errors == 0)
 		config_link_local_hosts(r, root);
 	if (r->errors->n_errors == 0)

@@ -224,7 +224,7 @@ static inline bool config_route_lacks_container(const struct config_route *r)
 	return r->state != CONTAINER_SERVING && !config_route_has_backends(r);
 }
 
-/* Tests whether another route with the same access rules takes its requests (runtime/guards/stand_in.h). */
+/* Tests whether another route with the same access rules takes its requests (runtime/access/stand_in.h). */
 static inline bool config_route_gives_way(const struct config_route *r)
 {
 	return r->state == CONTAINER_STOPPED && r->has_middleware_loaded;

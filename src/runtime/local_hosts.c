@@ -1,8 +1,8 @@
 #include "runtime/local_hosts.h"
 
+#include "runtime/access/protected_routes.h"
 #include "runtime/forwarding/choice.h"
 #include "runtime/forwarding/rank.h"
-#include "runtime/guards/claimed.h"
 
 static int32_t rank_of(const struct config_route *r, struct span host)
 {
@@ -18,8 +18,8 @@ static bool counts(
 	if (config_route_lacks_container(r) &&
 		!(v && forwarding_route_is_waiting(v, v->generation, r)))
 		return false;
-	return !claimed_route(
-		l, r, v, v && v->directory ? v->directory->claims : NULL, &(struct claim){0});
+	return !access_protects_route(l, r, v, v && v->directory ? v->directory->claims : NULL,
+		&(struct protecting_route){0});
 }
 
 static bool is_named_here(

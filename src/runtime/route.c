@@ -7,9 +7,9 @@
 #include "config/sites/fallback.h"
 #include "http/path.h"
 #include "http/readings.h"
+#include "runtime/access/protected_routes.h"
+#include "runtime/access/stand_in.h"
 #include "runtime/generation.h"
-#include "runtime/guards/claimed.h"
-#include "runtime/guards/stand_in.h"
 #include "runtime/snapshot.h"
 #include "sni/sni.h"
 
@@ -201,7 +201,7 @@ static bool takes_request(const struct config_listener *listener, struct candida
 
 	if (!discovered_wins(listener, own, found))
 		return false;
-	if (!claimed_host(listener, in) || !claimed_request(listener, r, in, path))
+	if (!access_protects_host(listener, in) || !access_protects_request(listener, r, in, path))
 		return true;
 	if (own.route >= 0 &&
 		stand_in_exposes(listener, &listener->routes[own.route], r, in->snapshot))
@@ -417,7 +417,8 @@ static __attribute__((noinline)) bool may_be_claimed(
 	if (!http_readings_list(path, &readings))
 		return true;
 	for (size_t i = 0; i < readings.n; i++)
-		if (claimed_request(listener, &listener->routes[route], in, readings.paths[i]))
+		if (access_protects_request(
+			    listener, &listener->routes[route], in, readings.paths[i]))
 			return true;
 	return false;
 }
@@ -448,7 +449,7 @@ static __attribute__((noinline)) int route_irregular(const struct config_listene
 		return route;
 	*ret_skip = slashes_to_skip(listener, in, path, route);
 	path = span_of(path.p + *ret_skip, path.n - *ret_skip);
-	if (route_is_discovered(listener, route) && claimed_host(listener, in) &&
+	if (route_is_discovered(listener, route) && access_protects_host(listener, in) &&
 		may_be_claimed(listener, in, path, route))
 		return ROUTE_BAD_PATH;
 	rules = rules_of(listener, in->host, route);

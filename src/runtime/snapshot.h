@@ -133,7 +133,8 @@ struct snapshot_directory {
 	struct arena *arena; /* owns this struct too */
 	struct directory *hosts;
 	const struct forwarding *forwarding; /* NULL: this node does not forward requests */
-	const struct claims *claims; /* the hosts that members protect; NULL without discovery */
+	const struct protected_routes
+		*claims; /* the hosts that members protect; NULL without discovery */
 	/* A tag numbers one listener of one node. This node's listeners have the lowest tags. */
 	const char *own[DIRECTORY_TAGS];   /* the names of this node's listeners, by tag */
 	const char *nodes[DIRECTORY_TAGS]; /* the member of each tag */

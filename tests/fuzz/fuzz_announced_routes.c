@@ -1,6 +1,6 @@
 /* Valid routes survive a round trip, also as a part of a listener, and a table finds each one's path. */
 #include "base/bug.h"
-#include "config/protection/table.h"
+#include "config/access/table.h"
 #include "hostmatch/announcement.h"
 #include "runtime/forwarding/copies.h"
 
@@ -43,7 +43,7 @@ static void check_table(const struct route_table *t)
 		check_copy(r);
 		route_table_find(t, &q, &found);
 		BUG_ON(!found.is_routed && !r->condition && !strchr(r->path, ';') &&
-			!(r->flags & (ANNOUNCED_HOST_GUARDS | ANNOUNCED_EXACT)));
+			!(r->flags & (ANNOUNCED_HOST_RULES | ANNOUNCED_EXACT)));
 		for (size_t i = 0; i < found.n; i++)
 			BUG_ON(protection_lacks(route_protection(&found, i),
 				       route_protection(&found, i), GUARDS_ALL) != GUARDS_NONE);

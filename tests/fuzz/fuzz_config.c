@@ -6,7 +6,7 @@
 
 #include "base/bug.h"
 #include "config/load.h"
-#include "explain/doors/doors.h"
+#include "explain/access/audit.h"
 #include "explain/explain.h"
 
 #include <stdio.h>
@@ -70,7 +70,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	BUG_ON((c == NULL) != (report.n_errors > 0));
 	if (c)
 		check_config(c);
-	c = doors_check(c, &report);
+	c = audit_check(c, &report);
 	BUG_ON((c == NULL) != (report.n_errors > 0));
 	check_texts(report.errors, report.n_errors);
 	check_texts(report.warnings, report.n_warnings);

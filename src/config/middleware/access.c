@@ -17,7 +17,7 @@ const struct config_middleware_type config_allow_type = {
 	.order = 210,
 	.key = CONFIG_KEY_ACCESS_LIST("allow", config_middleware, allow, .min = 1),
 	.guard = GUARD_ACCESS,
-	.kind = ANNOUNCED_GUARD_ALLOW,
+	.kind = ANNOUNCED_RULE_ALLOW,
 	.digest = digest_allow,
 	.explain = explain_allow,
 };
@@ -37,7 +37,7 @@ const struct config_middleware_type config_deny_type = {
 	.order = 220,
 	.key = CONFIG_KEY_ACCESS_LIST("deny", config_middleware, deny),
 	.guard = GUARD_ACCESS,
-	.kind = ANNOUNCED_GUARD_DENY,
+	.kind = ANNOUNCED_RULE_DENY,
 	.digest = digest_deny,
 	.explain = explain_deny,
 };

@@ -148,7 +148,7 @@ static bool sets_header(const struct config_middleware *m, struct span name)
 	return m->auth.user_header && http_field_same(span_str(m->auth.user_header), name);
 }
 
-/* The users can change without a reload, so config/protection/guards.c adds their digest. */
+/* The users can change without a reload, so config/access/access.c adds their digest. */
 static uint64_t digest(const struct config *c, const struct config_middleware *m)
 {
 	(void)c;
@@ -159,7 +159,7 @@ const struct config_middleware_type config_auth_type = {
 	.order = 310,
 	.key = CONFIG_KEY_OWN("auth", config_middleware, auth, read_auth),
 	.guard = GUARD_ACCESS,
-	.kind = ANNOUNCED_GUARD_AUTH,
+	.kind = ANNOUNCED_RULE_AUTH,
 	.digest = digest,
 	.explain = explain,
 	.sets_header = sets_header,

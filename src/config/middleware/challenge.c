@@ -60,7 +60,7 @@ const struct config_middleware_type config_challenge_type = {
 	.key = CONFIG_KEY_OWN(
 		"challenge", config_middleware, challenge, read_challenge, .file_only = true),
 	.guard = GUARD_LIMIT,
-	.kind = ANNOUNCED_GUARD_CHALLENGE,
+	.kind = ANNOUNCED_RULE_CHALLENGE,
 	.digest = digest,
 	.explain = explain,
 };

@@ -33,7 +33,7 @@ struct config_middleware_type {
 	size_t settings_size; /* of the type's own struct; 0: they are in struct config_middleware */
 	const struct config_middleware_type *second; /* another type that this key configures */
 	enum config_guard guard;
-	enum announced_guard kind; /* optional; names the guard in messages */
+	enum announced_rule kind; /* optional; names the guard in messages */
 	bool reroutes; /* changes the target or source of a response, so `show routes` lists it */
 
 	/* Tests whether a group uses the type. By default, a flag must be true, a list must have

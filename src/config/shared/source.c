@@ -2,9 +2,9 @@
 
 #include "config/shared/source.h"
 
+#include "config/access/removed_rules.h"
 #include "config/advice.h"
 #include "config/lease.h"
-#include "config/protection/losses.h"
 #include "config/reader/parse.h"
 #include "config/shared/local_keys.h"
 #include "config/shared/merge.h"
@@ -332,7 +332,7 @@ static void find_losses(void *arg)
 	struct config_shared *shared = arena_alloc(s->next->arena, sizeof(*shared));
 
 	*shared = *s->next->shared;
-	shared->losses = losses_find(s->running, s->next, s->next->arena, s->scratch);
+	shared->losses = removed_rules_find(s->running, s->next, s->next->arena, s->scratch);
 	s->next->shared = shared;
 }
 

@@ -42,8 +42,8 @@ static void use_first(const struct site *s, size_t i, const struct config_middle
 
 static bool public_drops(const struct config_middleware_type *t)
 {
-	return t->sets_header || t->kind == ANNOUNCED_GUARD_ALLOW ||
-	       t->kind == ANNOUNCED_GUARD_CHALLENGE;
+	return t->sets_header || t->kind == ANNOUNCED_RULE_ALLOW ||
+	       t->kind == ANNOUNCED_RULE_CHALLENGE;
 }
 
 static void copy_type(struct arena *arena, struct config_middleware *to,
@@ -59,10 +59,10 @@ static void copy_type(struct arena *arena, struct config_middleware *to,
 	to->has_key[type] = from->has_key[type];
 	to->is_guard |= t->guard != GUARD_NONE;
 	to->protects |= t->guard == GUARD_ACCESS;
-	to->limit.rate.is_inherited |= t->kind == ANNOUNCED_GUARD_RATE_LIMIT;
-	to->in_flight.rate.is_inherited |= t->kind == ANNOUNCED_GUARD_IN_FLIGHT;
-	to->challenge.rate.is_inherited |= t->kind == ANNOUNCED_GUARD_CHALLENGE;
-	if (t->kind == ANNOUNCED_GUARD_AUTH)
+	to->limit.rate.is_inherited |= t->kind == ANNOUNCED_RULE_RATE_LIMIT;
+	to->in_flight.rate.is_inherited |= t->kind == ANNOUNCED_RULE_IN_FLIGHT;
+	to->challenge.rate.is_inherited |= t->kind == ANNOUNCED_RULE_CHALLENGE;
+	if (t->kind == ANNOUNCED_RULE_AUTH)
 		users_use(to->auth.users);
 }
 

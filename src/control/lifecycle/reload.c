@@ -14,7 +14,7 @@
 #include "control/routing/discovery/discovery.h"
 #include "control/security/acme/acme.h"
 #include "control/security/certs/certificates.h"
-#include "explain/doors/doors.h"
+#include "explain/access/audit.h"
 #include "log/log.h"
 #include "qsbr/qsbr.h"
 #include "runtime/load_counters.h"
@@ -283,9 +283,9 @@ static void read_file(void *arg)
 		b->config = config_load_next(
 			b->running->file, b->running, b->certs, b->discovered, &b->report);
 	if (b->revision || !b->same_file)
-		b->config = doors_check(b->config, &b->report);
+		b->config = audit_check(b->config, &b->report);
 	else
-		b->config = doors_find(b->config, &b->report);
+		b->config = audit_running(b->config, &b->report);
 	if (b->config && b->revision && !config_shared_find_losses(b->config, b->running)) {
 		config_report_fail(&b->report, "out of memory");
 		config_free(b->config);

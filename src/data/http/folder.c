@@ -4,7 +4,7 @@
 #include "data/http/respond.h"
 #include "files/protocol.h"
 #include "http/bytes.h"
-#include "runtime/guards/folder.h"
+#include "runtime/access/folder.h"
 #include "textbuf/textbuf.h"
 
 enum { PROTECTED_NAMES_MAX = 4096, ROUTE_HEADERS_MAX = 8192 };

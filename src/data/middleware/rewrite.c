@@ -4,7 +4,7 @@
 #include "data/http/respond.h"
 #include "data/middleware/variables.h"
 #include "http/path.h"
-#include "runtime/guards/rewritten.h"
+#include "runtime/access/rewritten.h"
 
 static enum middleware_result refuse(struct http_exchange *x, enum regex_result result)
 {
@@ -158,8 +158,8 @@ static enum middleware_result check_guards(struct http_exchange *x, struct span 
 
 		in.host = span_of(normal, n > 0 ? (size_t)n : 0);
 	}
-	if (rewritten_evades_guard(http_exchange_listener(x), x->route,
-		    middleware_missed_regexes(x), &in, &limits))
+	if (rewritten_evades_rule(http_exchange_listener(x), x->route, middleware_missed_regexes(x),
+		    &in, &limits))
 		return middleware_refuse(x, 403, END_REWRITE_REFUSED,
 			"the rewritten path is protected by another route");
 	for (size_t i = 0; i < limits.n; i++)

@@ -2,8 +2,8 @@
 
 #include "http/path.h"
 #include "http/readings.h"
+#include "runtime/access/stand_in.h"
 #include "runtime/forwarding/rank.h"
-#include "runtime/guards/stand_in.h"
 #include "runtime/route.h"
 
 /* As on one node, the file wins a tie, and with a positive priority. `routes` are those beside the stand-in.
@@ -15,14 +15,14 @@ static bool bars(const struct announced_route *away, const struct announced_rout
 	int32_t rank = forwarding_rank(stand_in);
 
 	if (successor && !(successor->flags & ANNOUNCED_YIELDS) &&
-		!stand_in_lacks_guard(successor->guards, away->guards, true))
+		!stand_in_lacks_rule(successor->rules, away->rules, true))
 		return false;
 	if (!(stand_in->flags & ANNOUNCED_DISCOVERED) &&
 		(stand_in->priority > 0 ||
 			forwarding_rank(away) <= (rank | RANK_EXACT | RANK_MATCH)))
 		return false;
 	return forwarding_rank(away) >= rank && stand_in->flags & ANNOUNCED_BACKEND &&
-	       stand_in_lacks_guard(stand_in->guards, away->guards, forwarding_rank(away) == rank);
+	       stand_in_lacks_rule(stand_in->rules, away->rules, forwarding_rank(away) == rank);
 }
 
 static struct announced_route with_guards(const struct config_listener *l,
@@ -30,9 +30,9 @@ static struct announced_route with_guards(const struct config_listener *l,
 	uint8_t buf[GUARDS_BYTES_MAX])
 {
 	struct announced_route entry = forwarding_own_entry(l, r, host);
-	struct guards_users users = protection_users(v);
+	struct access_users users = access_current_users(v);
 
-	entry.guards = guards_of_route(r, &users, buf);
+	entry.rules = guards_of_route(r, &users, buf);
 	return entry;
 }
 
@@ -67,7 +67,7 @@ static bool member_bars(const struct forwarding_search *s, const struct forwardi
 	/* The client could not have reached the container, but its host stays protected from open ones. */
 	return route && route->flags & ANNOUNCED_DISCOVERED &&
 	       text_eq(l->name, r->arrival.listener->name) &&
-	       stand_in_lacks_guard(route->guards, away->guards, true);
+	       stand_in_lacks_rule(route->rules, away->rules, true);
 }
 
 /* Tests whether a server could read the path as one of the route's. */

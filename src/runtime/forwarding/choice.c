@@ -70,11 +70,11 @@ static const char *why_forbidden(const struct forwarding_search *s,
 		return "its route has forward = false";
 	if (own.route && is_not_found_page(own.route))
 		own.route = NULL;
-	if (asks_for_certificate(&own) || !protection_is_kept(&offer->found, &own) ||
+	if (asks_for_certificate(&own) || !member_rules_are_kept(&offer->found, &own) ||
 		(is_foreign && may_evade_route(&own)))
 		return "its access rules or limits differ from those of this node, or it needs a "
 		       "client certificate";
-	if (protection_rewrite_may_evade(
+	if (member_rules_rewrite_may_evade(
 		    s->request->arrival.listener->routes, l->routes, &offer->found, &own))
 		return "it rewrites the path, and lacks an access rule or limit that this node has "
 		       "on the host";
@@ -167,7 +167,7 @@ static bool add_copy(const struct forwarding_search *s, const struct forwarding_
 		return false;
 	if (!forwarding_decode_copy(offer->route, &copy))
 		why = "its route lacks spread = true";
-	else if (protection_is_exceeded(&offer->found, &r->own))
+	else if (member_rules_are_exceeded(&offer->found, &r->own))
 		why = "it has further access rules or limits";
 	if (why && r->on_no_copy)
 		r->on_no_copy(r->arg, l, why);

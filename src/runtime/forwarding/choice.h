@@ -2,9 +2,9 @@
 #ifndef RUNTIME_FORWARDING_CHOICE_H
 #define RUNTIME_FORWARDING_CHOICE_H
 
+#include "runtime/access/members.h"
 #include "runtime/forwarding/copies.h"
 #include "runtime/forwarding/reach.h"
-#include "runtime/guards/protection.h"
 
 enum { FORWARDING_COOKIES_MAX = 4 };
 

@@ -2,8 +2,8 @@
 
 #include "base/fnv.h"
 #include "base/prng.h"
-#include "config/protection/listing.h"
-#include "config/protection/table.h"
+#include "config/access/listing.h"
+#include "config/access/table.h"
 #include "config/routing/keys.h"
 #include "config/routing/nodes.h"
 #include "runtime/forwarding/choice.h"

@@ -1,10 +1,10 @@
 #include "runtime/forwarding/cover.h"
 
-#include "config/protection/listing.h"
+#include "config/access/listing.h"
+#include "runtime/access/members.h"
 #include "runtime/forwarding/choice.h"
 #include "runtime/forwarding/nodes.h"
 #include "runtime/forwarding/reach.h"
-#include "runtime/guards/protection.h"
 
 static const char no_route[] = "it does not offer the route on this listener";
 const char forwarding_restarting[] = "its application restarts";
@@ -43,7 +43,7 @@ static const char *why_not_served(const struct forwarding_listener *l,
 	found.all[0] = same;
 	found.n = 1;
 	found.is_complete = true;
-	if (!protection_is_kept(&found, own))
+	if (!member_rules_are_kept(&found, own))
 		return "its access rules or limits differ from those of this node";
 	return same->flags & ANNOUNCED_USABLE ? NULL : forwarding_restarting;
 }

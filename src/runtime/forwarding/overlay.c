@@ -1,5 +1,5 @@
 /* Finds the routes and hosts that other nodes add to one of this node's listeners. */
-#include "config/protection/table.h"
+#include "config/access/table.h"
 #include "runtime/forwarding/away.h"
 #include "runtime/forwarding/internal.h"
 #include "runtime/forwarding/nodes.h"
@@ -100,7 +100,7 @@ static void compare(struct comparison *c, const struct forwarding_listener *l, b
 
 		if (!is_down && forwarding_leaves_out(r, c->own->node->name))
 			mark_left_out(c, host);
-		if (r->flags & ANNOUNCED_HOST_GUARDS ||
+		if (r->flags & ANNOUNCED_HOST_RULES ||
 			is_down == (l->node->is_live &&
 					   r->flags & (ANNOUNCED_USABLE | ANNOUNCED_WAITS)) ||
 			has_route(c->own->routes, r))
@@ -116,7 +116,7 @@ static void compare(struct comparison *c, const struct forwarding_listener *l, b
 
 static void add_named(struct comparison *c, const struct forwarding_listener *l)
 {
-	const unsigned left_out = ANNOUNCED_HOST_GUARDS | ANNOUNCED_YIELDS | ANNOUNCED_NO_FORWARD;
+	const unsigned left_out = ANNOUNCED_HOST_RULES | ANNOUNCED_YIELDS | ANNOUNCED_NO_FORWARD;
 	int known;
 
 	for (const struct announced_route *r = NULL; (r = route_table_next(l->routes, r));)

@@ -24,9 +24,9 @@ int forwarding_compare(const struct announced_route *a, const struct announced_r
 static enum route_test evaluate(const struct forwarding_search *s, const struct config_condition *c)
 {
 	const struct own_request *own = &s->request->own;
-	struct protection_probe probe = {own->listener, own->in, s->path, false};
+	struct member_rules_probe probe = {own->listener, own->in, s->path, false};
 
-	return c ? protection_evaluate(&probe, c) : ROUTE_TEST_UNKNOWN;
+	return c ? member_rules_evaluate(&probe, c) : ROUTE_TEST_UNKNOWN;
 }
 
 static const struct config_condition *condition_of(

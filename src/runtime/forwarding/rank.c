@@ -1,6 +1,6 @@
 #include "runtime/forwarding/rank.h"
 
-#include "config/protection/listing.h"
+#include "config/access/listing.h"
 #include "config/routing/condition.h"
 
 const char *forwarding_pattern(const struct config_route *r, struct span host)

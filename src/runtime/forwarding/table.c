@@ -1,7 +1,7 @@
 #include "runtime/forwarding/table.h"
 
-#include "config/protection/prepare.h"
-#include "config/protection/table.h"
+#include "config/access/prepare.h"
+#include "config/access/table.h"
 #include "config/routing/condition_wire.h"
 #include "runtime/forwarding/internal.h"
 

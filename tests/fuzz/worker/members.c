@@ -1,9 +1,9 @@
 #include "members.h"
 
 #include "base/bug.h"
-#include "config/protection/listing.h"
+#include "config/access/listing.h"
 #include "configs.h"
-#include "runtime/guards/protection.h"
+#include "runtime/access/members.h"
 
 enum { BYTES_MAX = 4096 };
 
@@ -62,7 +62,7 @@ static void put_listener(struct wire_writer *w, const struct snapshot *v,
 	struct routes routes = {wire_write(route_bytes, BYTES_MAX), is_usable};
 	struct wire_writer parts = wire_write(part_bytes, BYTES_MAX);
 	struct wire_writer bind = wire_write(bind_bytes, sizeof(bind_bytes));
-	struct guards_users users = protection_users(v);
+	struct access_users users = access_current_users(v);
 
 	put_vip(&bind);
 	wire_put_u16(&bind, l->binds[0].addr.port);

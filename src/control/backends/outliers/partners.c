@@ -3,7 +3,7 @@
 #include "base/fnv.h"
 #include "base/list.h"
 #include "base/prng.h"
-#include "config/protection/listing.h"
+#include "config/access/listing.h"
 #include "control/backends/outliers/internal.h"
 #include "control/cluster/cluster.h"
 #include "runtime/forwarding/copies.h"

@@ -2,7 +2,7 @@
  * every one. Another node has only the first line of its status record, so it sends a summary. */
 #include "control/lifecycle/shared_config/internal.h"
 
-#include "config/protection/losses.h"
+#include "config/access/removed_rules.h"
 #include "config/shared.h"
 #include "control/cluster/cluster.h"
 

@@ -44,7 +44,7 @@ void problems_of_listeners(const struct subsystems *deps, struct problems *list)
 	const struct config *c = deps->process->config;
 	json_t *seen = json_object();
 
-	problems_of_open_doors(c, list);
+	problems_of_unprotected_routes(c, list);
 	problems_of_certificates(deps, list);
 	for (size_t i = 0; i < c->n_listeners; i++) {
 		const struct config_listener *l = &c->listeners[i];

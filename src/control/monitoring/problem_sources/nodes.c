@@ -1,8 +1,8 @@
 /* The problems of routes with `nodes`. A host has at most one, however many routes it has. */
 #include "control/monitoring/problem_sources/sources.h"
 
-#include "config/protection/listing.h"
-#include "config/protection/table.h"
+#include "config/access/listing.h"
+#include "config/access/table.h"
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
 #include "runtime/forwarding/cover.h"

@@ -1,8 +1,8 @@
 /* Reports traffic that a built-in guard refuses, although the operator may want it served. */
 #include "control/monitoring/problem_sources/sources.h"
 
-#include "config/protection/prepare.h"
-#include "config/protection/rewrites.h"
+#include "config/access/prepare.h"
+#include "config/access/rewrites.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/failures/failures.h"
 #include "runtime/route.h"
@@ -59,7 +59,7 @@ static bool may_be_route_of(const struct config_route *r, const struct failure *
 /* Loading does not foresee every refusal, for example if two names resolve to one server. */
 static bool is_foreseen(const struct config_listener *l, const struct failure *f)
 {
-	for (const struct refused_rewrite *r = l->protection->refused; r; r = r->next)
+	for (const struct refused_rewrite *r = l->access->refused; r; r = r->next)
 		if (may_be_route_of(r->route, f))
 			return true;
 	return false;
@@ -108,9 +108,9 @@ void problems_of_refusals(
 	bool has_unnamed = false;
 	struct failure_row row;
 
-	if (!l->accept_cluster && !l->protection->rewrites)
+	if (!l->accept_cluster && !l->access->rewrites)
 		return;
-	for (const struct refused_rewrite *r = l->protection->refused; r; r = r->next)
+	for (const struct refused_rewrite *r = l->access->refused; r; r = r->next)
 		report_rewrite(l, r->route->n_names > 0 ? r->route->names[0] : "*",
 			public_path(r->route), r->guard, list);
 	for (size_t i = 0; i < FAILURE_KINDS_MAX; i++) {

@@ -13,7 +13,7 @@ void problems_of_nodes(const struct subsystems *deps, struct problems *list);
 void problems_of_listeners(const struct subsystems *deps, struct problems *list);
 void problems_of_refusals(
 	const struct subsystems *deps, const struct config_listener *l, struct problems *list);
-void problems_of_open_doors(const struct config *c, struct problems *list);
+void problems_of_unprotected_routes(const struct config *c, struct problems *list);
 void problems_of_config_warnings(const struct subsystems *deps, struct problems *list);
 void problems_of_cluster(const struct subsystems *deps, struct problems *list);
 void problems_of_certificates(const struct subsystems *deps, struct problems *list);

@@ -4,8 +4,8 @@
 #include "config/routing/addr_set.h"
 #include "config/routing/offload.h"
 #include "control/routing/announcements/barred.h"
+#include "runtime/access/protected_routes.h"
 #include "runtime/forwarding/choice.h"
-#include "runtime/guards/claimed.h"
 #include "runtime/local_hosts.h"
 #include "tls/certs.h"
 #include "tls/mtls_policy.h"
@@ -102,13 +102,13 @@ static void add_group(
 	const struct config_listener *l = rule->listener;
 
 	for (size_t i = 0; i < config_n_types; i++) {
-		enum announced_guard kind = config_middleware_types[i]->kind;
+		enum announced_rule kind = config_middleware_types[i]->kind;
 
 		if (!config_middleware_has(m, i))
 			continue;
-		if (kind == ANNOUNCED_GUARD_AUTH || kind == ANNOUNCED_GUARD_FORWARD_AUTH)
+		if (kind == ANNOUNCED_RULE_AUTH || kind == ANNOUNCED_RULE_FORWARD_AUTH)
 			add_guard(rule, NEEDS_LOGIN, m->digests[i]);
-		else if (kind == ANNOUNCED_GUARD_ALLOW &&
+		else if (kind == ANNOUNCED_RULE_ALLOW &&
 			 restricts(l, m->allow_set, !l->client_address_header) &&
 			 !admits_offloading_proxy(s, m->allow_set))
 			add_guard(rule, NEEDS_ADDRESS, m->digests[i]);
@@ -158,7 +158,7 @@ static struct host_rule route_rule(const struct survey *s, const struct config_r
 		return rule;
 	for (size_t i = config_middleware_chain(l, r, chain); i-- > 0;)
 		add_group(s, &rule, chain[i]);
-	if (redirects || claimed_only_redirects(l, r))
+	if (redirects || access_only_redirects(l, r))
 		rule.outcome = HOST_REDIRECTS;
 	return rule;
 }
@@ -298,10 +298,10 @@ static void advance_stand_ins(struct survey *s)
 static bool keeps(
 	const struct survey *s, const struct host_rule *own, const struct host_rule *found)
 {
-	struct claim claim;
+	struct protecting_route claim;
 
 	return covers(own->route, found->route) && (own->needs & ~found->needs) &&
-	       claimed_route(s->listener, found->route, NULL, NULL, &claim) &&
+	       access_protects_route(s->listener, found->route, NULL, NULL, &claim) &&
 	       text_eq(claim.source->listener, s->listener->name) &&
 	       text_eq(claim.entry->path, own->route->path);
 }
@@ -327,8 +327,9 @@ static bool settle_discovered(struct survey *s, size_t at)
 		weaken(rule, other);
 		is_contested = true;
 	}
-	if (!is_contested && !claimed_host(s->listener, &(struct match_input){.host = s->host,
-								.snapshot = s->snapshot}))
+	if (!is_contested &&
+		!access_protects_host(s->listener,
+			&(struct match_input){.host = s->host, .snapshot = s->snapshot}))
 		return true;
 	for (size_t i = at + 1; i < s->n; i++) {
 		const struct host_rule *own = &s->all[i].rule;

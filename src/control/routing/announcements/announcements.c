@@ -452,7 +452,8 @@ struct announcements *announcements_new(const struct announcements_deps *deps)
 		announcements_free(s);
 		return NULL;
 	}
-	if (protected_claims(s->protected)) /* saved claims must hold from the first request on */
+	if (protected_by_members(
+		    s->protected)) /* saved claims must hold from the first request on */
 		publish_directory(s, &none);
 	cluster_subscribe(deps->cluster, &s->subscriber, &hooks, s);
 	announcements_refresh(s);

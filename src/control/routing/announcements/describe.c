@@ -1,17 +1,17 @@
 /* Derives this node's announcement from its routes, certificates and servers. */
-#include "config/protection/listing.h"
+#include "config/access/listing.h"
 #include "config/routing/nodes.h"
 #include "config/sites/fallback.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
 #include "control/routing/announcements/internal.h"
 #include "qsbr/qsbr.h"
+#include "runtime/access/members.h"
+#include "runtime/access/protected_routes.h"
+#include "runtime/access/stand_in.h"
 #include "runtime/forwarding/choice.h"
 #include "runtime/forwarding/cover.h"
 #include "runtime/forwarding/nodes.h"
-#include "runtime/guards/claimed.h"
-#include "runtime/guards/protection.h"
-#include "runtime/guards/stand_in.h"
 
 #include <stdlib.h>
 
@@ -164,20 +164,21 @@ struct description {
 	const struct servers *servers;
 	const struct config_listener *listener;
 	const struct certs *certs;
-	struct guards_users users;
+	struct access_users users;
 	struct wire_writer hosts, routes, parts;
 	const struct announcements_deps *deps;
 	bool has_parts;
-	const struct claims *claims;
+	const struct protected_routes *claims;
 };
 
 /* Tests whether the route is discovered, and must not take its host and path. */
-static bool is_claimed(const struct description *d, const struct config_route *r, struct claim *ret)
+static bool is_claimed(
+	const struct description *d, const struct config_route *r, struct protecting_route *ret)
 {
 	const struct config_listener *l = d->listener;
 
 	return r >= l->routes + l->n_routes - l->n_discovered &&
-	       claimed_route(l, r, qsbr_read(d->deps->snapshots), d->claims, ret);
+	       access_protects_route(l, r, qsbr_read(d->deps->snapshots), d->claims, ret);
 }
 
 /* Writes a pattern of this route, unless another route is first on that host. Requests that the
@@ -201,7 +202,8 @@ static void put_host(struct description *d, const char *pattern, size_t route)
 
 			done |= !config_route_is_fallback(r) &&
 				(!config_route_lacks_container(r) || awaited_by(d->servers, r)) &&
-				!is_claimed(d, r, &(struct claim){0}) && assess_route(&a, r);
+				!is_claimed(d, r, &(struct protecting_route){0}) &&
+				assess_route(&a, r);
 		}
 		if (a.usable + a.unusable == 0 && !a.has_elsewhere)
 			return;
@@ -277,7 +279,7 @@ static const struct snapshot *current_snapshot(const struct description *d)
 static void put_route(void *arg, struct announced_route *entry, const struct config_route *from)
 {
 	struct description *d = arg;
-	struct claim claim;
+	struct protecting_route claim;
 	bool yields = from && is_claimed(d, from, &claim);
 	const struct snapshot *v = current_snapshot(d);
 	uint8_t nodes[UINT8_MAX];
@@ -311,7 +313,7 @@ static void put_awaited_route(
 	if (!awaited_by(d->servers, from))
 		return;
 	entry->flags |= ANNOUNCED_BACKEND;
-	entry->guards = stand_in_without_refusal(entry->guards);
+	entry->rules = stand_in_without_refusal(entry->rules);
 	put_route(d, entry, from);
 }
 
@@ -332,7 +334,7 @@ static void put_away_route(
 	struct description *d = arg;
 
 	if (wire_written(&d->routes) < AWAY_BYTES_MAX && !awaited_by(d->servers, from) &&
-		!is_claimed(d, from, &(struct claim){0}))
+		!is_claimed(d, from, &(struct protecting_route){0}))
 		announcement_put_route(&d->routes, entry);
 }
 
@@ -418,11 +420,11 @@ void announcements_describe(
 	for (size_t i = 0; !w->failed && i < c->n_listeners; i++)
 		put_listener(&(struct description){.servers = deps->servers,
 				     .deps = deps,
-				     .claims = protected_claims(s->protected),
+				     .claims = protected_by_members(s->protected),
 				     .has_parts = detail == ANNOUNCEMENTS_ROUTES,
 				     .listener = &c->listeners[i],
 				     .certs = deps->certs_of(deps->arg, i),
-				     .users = protection_users(qsbr_read(deps->snapshots)),
+				     .users = access_current_users(qsbr_read(deps->snapshots)),
 				     .routes = wire_write(scratch, ANNOUNCED_PARTS_MAX),
 				     .parts = wire_write(
 					     scratch + ANNOUNCED_PARTS_MAX, ANNOUNCED_PARTS_MAX),

@@ -1,11 +1,11 @@
 #include "control/routing/announcements/differences.h"
 
 #include "base/fnv.h"
-#include "config/protection/claims.h"
+#include "config/access/protected_routes.h"
 #include "config/reader/index.h"
 #include "control/core/problems/problems.h"
 #include "control/routing/announcements/internal.h"
-#include "runtime/guards/protection.h"
+#include "runtime/access/members.h"
 #include "runtime/snapshot.h"
 
 #include <stdarg.h>
@@ -92,7 +92,7 @@ static void load_table(struct comparison *c, unsigned tag)
 		struct span key = span_str(e->pattern + (e->pattern[0] == '*'));
 		size_t found = config_index_find(&c->listed, 0, key);
 
-		if (e->flags & ANNOUNCED_HOST_GUARDS)
+		if (e->flags & ANNOUNCED_HOST_RULES)
 			continue;
 		if (found == CONFIG_INDEX_NONE)
 			found = config_index_add(&c->listed, 0, key,
@@ -127,7 +127,7 @@ static struct outcome outcome_of(const struct route_table *t, const struct annou
 {
 	uint64_t condition = e->condition;
 	struct route_query q = {span_str(e->pattern), span_str(e->path[0] ? e->path : "/"),
-		.test = protection_has_condition, .arg = &condition};
+		.test = member_rules_has_condition, .arg = &condition};
 	const struct announced_route *r;
 	struct route_candidates found;
 
@@ -136,7 +136,7 @@ static struct outcome outcome_of(const struct route_table *t, const struct annou
 		return (struct outcome){0};
 	r = found.all[0];
 	return (struct outcome){route_protection(&found, 0),
-		claims_entry_counts(r) ||
+		protected_routes_counts(r) ||
 			(r->flags & ANNOUNCED_BACKEND && text_eq(r->pattern, e->pattern)),
 		r->flags & ANNOUNCED_BACKEND};
 }
@@ -152,7 +152,8 @@ static void describe(struct comparison *c, const struct announced_route *e, int 
 	add(c->result, e->pattern[0] ? e->pattern : "*",
 		has_kind ? "%s%s%s has other settings on %s than on %s"
 			 : "%s%s%s is set on %s but not on %s",
-		guard_name(kind), path[0] ? " for " : "", path, nodes[tags[0]], nodes[tags[1]]);
+		access_rule_name(kind), path[0] ? " for " : "", path, nodes[tags[0]],
+		nodes[tags[1]]);
 }
 
 /* Each listener is compared with the first of its peers, in both directions. */
@@ -180,7 +181,7 @@ static void compare_entry(struct comparison *c, const struct announced_route *e)
 			if (kind != GUARDS_NONE)
 				return describe(c, e, kind, pair,
 					protection_has(
-						have->protection, (enum announced_guard)kind));
+						have->protection, (enum announced_rule)kind));
 		}
 }
 

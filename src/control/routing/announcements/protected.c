@@ -9,7 +9,7 @@
 #include "control/routing/announcements/barred.h"
 #include "control/routing/announcements/internal.h"
 #include "control/routing/announcements/protected_file.h"
-#include "runtime/guards/claimed.h"
+#include "runtime/access/protected_routes.h"
 #include "runtime/snapshot.h"
 
 #include <stdlib.h>
@@ -25,7 +25,7 @@ struct protected_hosts {
 	struct protected_members members;
 	struct event *expiry; /* of the saved members */
 	struct arena *arena;
-	const struct claims *claims;
+	const struct protected_routes *claims;
 	uint64_t digest, saved_digest; /* of the other members' claims */
 	bool is_stale;
 };
@@ -38,11 +38,11 @@ static bool names_container(const struct announced_host *h)
 }
 
 /* Describes the guards that a host's flags tell of. Their settings are unknown. */
-static struct span guards_of_flags(const struct announced_host *h, uint8_t *buf, size_t size)
+static struct span rules_of_flags(const struct announced_host *h, uint8_t *buf, size_t size)
 {
-	static const uint8_t kinds[][2] = {{ANNOUNCED_AUTH, ANNOUNCED_GUARD_AUTH},
-		{ANNOUNCED_ALLOW, ANNOUNCED_GUARD_ALLOW},
-		{ANNOUNCED_CLIENT_CERT, ANNOUNCED_GUARD_CLIENT_CERT}};
+	static const uint8_t kinds[][2] = {{ANNOUNCED_AUTH, ANNOUNCED_RULE_AUTH},
+		{ANNOUNCED_ALLOW, ANNOUNCED_RULE_ALLOW},
+		{ANNOUNCED_CLIENT_CERT, ANNOUNCED_RULE_CLIENT_CERT}};
 	struct wire_writer w = wire_write(buf, size);
 
 	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
@@ -54,13 +54,13 @@ static struct span guards_of_flags(const struct announced_host *h, uint8_t *buf,
 }
 
 /* Derives the table from the hosts if the listener's routes were too many for its announcement. */
-static struct claim_source source_of(
+static struct protected_source source_of(
 	struct arena *a, const char *node, const struct announced_listener *l)
 {
 	const struct route_table *announced =
 		route_table_new(a, announcement_part(l, ANNOUNCED_PART_ROUTES));
 	struct route_table *t = announced ? NULL : route_table_empty(a);
-	uint8_t buf[3 * ANNOUNCED_GUARD_BYTES];
+	uint8_t buf[3 * ANNOUNCED_RULE_BYTES];
 	struct announced_host h;
 
 	for (struct wire_reader r = wire_read(l->hosts); t && announcement_next_host(&r, &h);)
@@ -69,8 +69,8 @@ static struct claim_source source_of(
 				   .path = "",
 				   .flags = ANNOUNCED_BACKEND |
 					    (names_container(&h) ? ANNOUNCED_DISCOVERED : 0),
-				   .guards = guards_of_flags(&h, buf, sizeof(buf))});
-	return (struct claim_source){.node = arena_strdup(a, node),
+				   .rules = rules_of_flags(&h, buf, sizeof(buf))});
+	return (struct protected_source){.node = arena_strdup(a, node),
 		.listener = arena_strdup(a, l->name),
 		.table = t ? t : announced,
 		.has_tls = l->flags & ANNOUNCED_TLS,
@@ -83,7 +83,7 @@ static uint64_t mix(uint64_t hash, struct span bytes)
 }
 
 /* The digest does not depend on the health of servers. */
-static uint64_t digest_of(const struct claim_source *source)
+static uint64_t digest_of(const struct protected_source *source)
 {
 	uint64_t hash = mix(mix(0, span_str(source->node)), span_str(source->listener));
 
@@ -96,7 +96,7 @@ static uint64_t digest_of(const struct claim_source *source)
 		wire_put_u32(&w, (uint32_t)e->priority);
 		wire_put_u64(&w, e->condition);
 		hash = mix(mix(hash, span_str(e->pattern)), span_str(e->path));
-		hash = mix(mix(hash, e->guards), span_of(numbers, sizeof(numbers)));
+		hash = mix(mix(hash, e->rules), span_of(numbers, sizeof(numbers)));
 	}
 	return hash;
 }
@@ -104,7 +104,7 @@ static uint64_t digest_of(const struct claim_source *source)
 struct build {
 	const struct protected_hosts *hosts;
 	struct arena *arena;
-	struct claims *claims;
+	struct protected_routes *claims;
 	uint64_t digest;
 };
 
@@ -114,18 +114,18 @@ static void build(void *arg)
 	const struct protected_members *all = &b->hosts->members;
 	struct announced_listener l;
 
-	b->claims = claims_new(b->arena);
+	b->claims = protected_routes_new(b->arena);
 	for (const struct protected_member *m = all->at; m < all->at + all->n; m++)
 		for (struct wire_reader r = announcement_open(span_of(m->bytes, m->n_bytes));
 			announcement_next_listener(&r, &l);) {
-			struct claim_source source = source_of(b->arena, m->name, &l);
+			struct protected_source source = source_of(b->arena, m->name, &l);
 
-			claims_add(b->claims, &source);
+			protected_routes_add(b->claims, &source);
 			b->digest += m->is_self ? 0 : digest_of(&source);
 		}
 }
 
-const struct claims *protected_claims(const struct protected_hosts *p)
+const struct protected_routes *protected_by_members(const struct protected_hosts *p)
 {
 	return p->claims;
 }
@@ -135,7 +135,7 @@ static const struct config *config_of(const struct protected_hosts *p)
 	return p->announcements->deps.process->config;
 }
 
-const struct claims *protected_copy(const struct protected_hosts *p, struct arena *a)
+const struct protected_routes *protected_copy(const struct protected_hosts *p, struct arena *a)
 {
 	struct build b = {.hosts = p, .arena = a};
 
@@ -279,34 +279,34 @@ static enum route_test fails(void *arg, const struct announced_route *entry)
 	return ROUTE_TEST_FAILS;
 }
 
-static bool is_taken(const struct protected_hosts *p, const struct claim_source *from,
+static bool is_taken(const struct protected_hosts *p, const struct protected_source *from,
 	const struct announced_host *h)
 {
-	struct claim_request request = {.query = {span_str(h->pattern), span_str("/"), fails},
+	struct protected_request request = {.query = {span_str(h->pattern), span_str("/"), fails},
 		.node = from->node,
 		.listener = from->listener,
 		.has_tls = from->has_tls,
 		.is_lenient = true};
 	struct route_candidates found;
-	struct claim claim;
+	struct protecting_route claim;
 
 	route_table_find(from->table, &request.query, &found);
 	if (found.n == 0 || !(found.all[0]->flags & ANNOUNCED_DISCOVERED))
 		return false;
 	request.protection = route_protection(&found, 0);
-	return claims_find(p->claims, &request, &claim);
+	return protected_routes_find(p->claims, &request, &claim);
 }
 
 struct span protected_filter(const struct protected_hosts *p, struct arena *a, const char *node,
 	const struct announced_listener *l)
 {
-	struct claim_source from = {0};
+	struct protected_source from = {0};
 	struct wire_reader r = wire_read(l->hosts);
 	struct announced_host h;
 	struct wire_writer w;
 
 	while (p->claims && !from.table && announcement_next_host(&r, &h))
-		if (names_container(&h) && claims_cover(p->claims, span_str(h.pattern)))
+		if (names_container(&h) && protected_routes_cover(p->claims, span_str(h.pattern)))
 			from = source_of(a, node, l);
 	if (!from.table)
 		return l->hosts;
@@ -320,11 +320,11 @@ struct span protected_filter(const struct protected_hosts *p, struct arena *a, c
 /* --- problems --- */
 
 /* A priority, or a route for the same host and path, shows that the file should win. */
-static bool is_intended(const struct claim *claim, const struct config_route *r)
+static bool is_intended(const struct protecting_route *claim, const struct config_route *r)
 {
 	const struct announced_route *e = claim->entry;
 
-	return !claim->source->node && !(e->flags & ANNOUNCED_HOST_GUARDS) &&
+	return !claim->source->node && !(e->flags & ANNOUNCED_HOST_RULES) &&
 	       (e->priority > 0 || (text_eq(e->pattern, r->names[0]) && text_eq(e->path, r->path)));
 }
 
@@ -336,7 +336,7 @@ PROBLEM_KIND(route_protected, PROBLEM_WARNING,
 	"Give it the same protection, or another host. Start or remove a stopped container.",
 	.alert_after_s = 120);
 
-static void report(struct problems *list, const char *host, const struct claim *claim)
+static void report(struct problems *list, const char *host, const struct protecting_route *claim)
 {
 	const struct announced_route *e = claim->entry;
 
@@ -345,7 +345,7 @@ static void report(struct problems *list, const char *host, const struct claim *
 		"%s: "
 		"give the container the same protection, or another host",
 		claim->source->node ? claim->source->node : "the configuration file",
-		e->pattern[0] ? e->pattern : "*", e->path, guard_name(claim->kind),
+		e->pattern[0] ? e->pattern : "*", e->path, access_rule_name(claim->kind),
 		claim->source->listener);
 }
 
@@ -391,7 +391,7 @@ void protected_report(
 	const struct config *c = v->config;
 	const char *reported[PROBLEMS_MAX];
 	struct barred_report barred;
-	struct claim claim;
+	struct protecting_route claim;
 	size_t n = 0;
 
 	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
@@ -400,7 +400,7 @@ void protected_report(
 			const struct config_route *r = &l->routes[i];
 
 			if (r->n_names == 0 || config_route_lacks_container(r) ||
-				!claimed_route(l, r, v, p->claims, &claim) ||
+				!access_protects_route(l, r, v, p->claims, &claim) ||
 				is_intended(&claim, r) || is_among(r->names[0], reported, n))
 				continue;
 			reported[n++] = r->names[0];

@@ -1,10 +1,10 @@
 /* Remembers the hosts that each member protects, so that no discovered route takes them
- * (config/protection/claims.h). A member's protection outlasts its failure, and a restart of this
+ * (config/access/protected_routes.h). A member's protection outlasts its failure, and a restart of this
  * node: the announcements are saved in state_dir. Forwarding uses them too. */
 #ifndef CONTROL_ROUTING_ANNOUNCEMENTS_PROTECTED_H
 #define CONTROL_ROUTING_ANNOUNCEMENTS_PROTECTED_H
 
-#include "config/protection/claims.h"
+#include "config/access/protected_routes.h"
 #include "hostmatch/announcement.h"
 
 struct problems;
@@ -31,10 +31,10 @@ const struct protected_members *protected_last(const struct protected_hosts *p);
 bool protected_forget(struct protected_hosts *p, const char *node);
 
 /* Returns the claims of all members, or NULL. They are valid until the next update. */
-const struct claims *protected_claims(const struct protected_hosts *p);
+const struct protected_routes *protected_by_members(const struct protected_hosts *p);
 
 /* Copies the claims for the workers. Returns NULL if they need none. */
-const struct claims *protected_copy(const struct protected_hosts *p, struct arena *a);
+const struct protected_routes *protected_copy(const struct protected_hosts *p, struct arena *a);
 
 /* Returns a listener's hosts without those that a discovered route has taken from another node. The
  * node drops them itself, unless it has not heard of the other node yet. */

@@ -1,8 +1,8 @@
 /* Reports the state of discovery to commands and to the list of problems. */
 #include "control/routing/discovery/internal.h"
 
+#include "config/access/table.h"
 #include "config/discovery.h"
-#include "config/protection/table.h"
 #include "control/backends/servers/outage_events.h"
 #include "control/routing/discovery/hints.h"
 #include "control/routing/discovery/outages.h"

@@ -1,0 +1,31 @@
+/* Computes the guard digests and route tables by which nodes compare their protection. */
+#ifndef CONFIG_ACCESS_PREPARE_H
+#define CONFIG_ACCESS_PREPARE_H
+
+#include "config/config.h"
+#include "config/reader/index.h"
+#include "config/reader/reader.h"
+#include "hostmatch/announced_route.h"
+
+/* The derived data of one listener. */
+struct listener_access {
+	const struct config_index *conditions; /* see config_route_with_condition() */
+	const struct protected_routes *claims; /* of the whole file; NULL without discovery */
+	const struct server_set
+		*servers; /* by backend, including those that `nodes` keeps elsewhere */
+	const struct rewrites *rewrites;       /* NULL: no rewritten path can reach a guard */
+	const struct refused_rewrite *refused; /* a list, for the problem rewrite_refused */
+};
+
+/* Finds a route, on any listener, with the condition of an announced one. For a private condition, host
+ * and path must be equal too. Returns NULL if there is none. */
+const struct config_route *config_route_with_condition(
+	const struct config_listener *l, const struct announced_route *entry);
+
+/* Call this once all routes have been read without errors, including the discovered ones. */
+void access_prepare(struct config_reader *r, const config_setting_t *root);
+
+/* Renews what depends on the paths of routes, after config_leave_out(). No other thread may use `c`. */
+void access_refresh(struct config *c, struct arena *scratch);
+
+#endif

@@ -1,0 +1,110 @@
+/* Decides whether a rewritten path reaches what another route's guard protects. The workers refuse
+ * or limit such requests (runtime/access/rewritten.h), and -c warns about the refusals. */
+#ifndef CONFIG_ACCESS_REWRITES_H
+#define CONFIG_ACCESS_REWRITES_H
+
+#include "config/access/access.h"
+#include "config/access/server_sets.h"
+#include "config/reader/index.h"
+#include "config/reader/reader.h"
+
+/* The paths that a route can send to its servers. They exclude a prefix that the listener adds to
+ * all paths, because that cannot turn one route's path into another's. */
+struct reach {
+	const char *start; /* of every such path */
+	bool is_whole;	   /* the client cannot add to it */
+	bool is_rewritten;
+	bool is_moved; /* the rewrite only replaces the route's `path` with `start` */
+	const char
+		*moved_to; /* where the route's guards apply on the servers; NULL: at its `path` */
+	const struct config_middleware *last; /* the last group that rewrites the path, or NULL */
+	const char *literal; /* the result to which the client has contributed nothing */
+	bool is_fixed;	     /* the rewrite is meant to have no other result */
+	/* The reach of requests that the last `regex` does not match; NULL without a `regex`. */
+	const struct reach *unmatched;
+	bool may_miss; /* that `regex` does not seem to match every path; only for warnings */
+};
+
+/* A route that refuses or limits requests for some servers. */
+struct guarded {
+	const struct config_route *route;
+	/* The route itself or, for a refusal, the one that would otherwise get its path. May be NULL. */
+	const struct config_route *carrier;
+	int host;
+	bool is_moved;			   /* the carrier is */
+	char path[2 * ANNOUNCED_PATH_MAX]; /* as the servers see it */
+};
+
+/* A list of routes, each with one of its hosts. */
+struct route_list {
+	const struct route_list *next;
+	const struct config_route *route;
+	int host;
+	unsigned length;
+};
+
+struct rewrites {
+	const struct config_listener *listener;
+	const struct reach *reaches;	  /* by route */
+	const struct server_set *servers; /* by backend */
+	size_t n_backends;
+	const char *added;	   /* the prefix that the listener adds */
+	struct config_index paths; /* (host, path) -> the first backend route */
+	/* (host and group, struct guarded.path) -> struct route_list * of moved carriers */
+	struct config_index moved;
+	size_t longest_moved;
+};
+
+/* Returns NULL if the listener lacks rewrites or guarded routes. */
+const struct rewrites *rewrites_new(const struct config *c, struct arena *scratch,
+	const struct config_listener *l, const struct server_set *servers);
+
+/* Returns the path that a route's servers get for a plain path, in `arena`. Sets *ret_missed as
+ * rewritten_evades_rule() needs it. */
+const char *rewrites_apply(struct arena *arena, const struct config_listener *l,
+	const struct config_route *route, const char *path, unsigned *ret_missed);
+
+/* Describes what a route guards for requests to a host. Returns false if it guards nothing. */
+bool rewrites_describe(
+	const struct rewrites *w, int host, const struct config_route *route, struct guarded *ret);
+
+enum rewrite_verdict { REWRITE_PASSES, REWRITE_LIMITED, REWRITE_REFUSED };
+
+/* Decides about requests that `open` rewrites to the guarded path, if both have the same servers.
+ * `path` is one request's rewritten path. If it is empty, the verdict is for all of `reach`. */
+enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct config_route *open,
+	const struct reach *reach, const struct guarded *g, struct span path);
+
+/* Returns the backend route with the longest prefix of the path, or NULL. */
+const struct config_route *rewrites_find_carrier(
+	const struct rewrites *w, int host, const char *path);
+
+/* Tests whether the route's servers may be the guarded ones, going by the configured addresses. */
+bool rewrites_share_servers(
+	const struct rewrites *w, const struct config_route *open, const struct guarded *g);
+
+/* Combines a host and a server group, which may be w->n_backends, into a scope of an index. */
+static inline size_t rewrites_scope(const struct rewrites *w, int host, size_t group)
+{
+	return (size_t)host * (w->n_backends + 1) + group;
+}
+
+/* Returns a list in an index, or NULL. */
+const struct route_list *route_list_find(
+	const struct config_index *index, size_t scope, struct span key);
+
+/* Adds to a list in an index, unless that has ROUTE_LIST_MAX entries. Copies the key. */
+enum { ROUTE_LIST_MAX = 32 };
+void route_list_add(struct config_index *index, size_t scope, const char *key,
+	const struct config_route *route, int host);
+
+struct refused_rewrite {
+	const struct refused_rewrite *next;
+	const struct config_route *route, *guard;
+};
+
+/* Returns the routes whose rewritten requests can be refused. Warns about the configured ones. */
+const struct refused_rewrite *rewrites_list_refused(
+	struct config_reader *r, const config_setting_t *routes, const struct rewrites *w);
+
+#endif

@@ -1,0 +1,266 @@
+#include "explain/access/audit.h"
+
+#include "config/access/prepare.h"
+#include "config/load.h"
+#include "config/routing/addr_set.h"
+#include "config/routing/offload.h"
+#include "explain/access/internal.h"
+
+/* --- guards that are missing --- */
+
+static void check_status_page(struct audit *s, struct route_ref w)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+
+	if (!config_route_is_status_page(w.route) || audit_has_login(w))
+		return;
+	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;)
+		if (audit_restricts(chain[i]->allow_set))
+			return;
+	if (audit_reach(s, w, &sample_stranger) &&
+		!audit_listener_is_closed(w.listener, s->sample->host))
+		audit_add_sample(s, w, audit_has_paths(w),
+			"shows the status page to everyone; add auth or allow, or set public = "
+			"true here if this is intended");
+}
+
+static void mark_used(struct config_index *used, const struct config_middleware *m)
+{
+	for (size_t i = 0; m && i < m->n_uses; i++)
+		config_index_add(used, (uintptr_t)m->uses[i], span_str(""), 0);
+}
+
+static void check_unused(struct audit *s)
+{
+	struct config_index used = {.arena = s->scratch};
+	const struct config *c = s->config;
+	bool has_containers = false;
+
+	for (size_t i = 0; i < c->n_listeners; i++)
+		has_containers |= c->listeners[i].n_discovered > 0;
+	if (c->discovery.socket && !has_containers) /* their labels are not known yet */
+		return;
+	for (const struct config_middleware *m = c->middleware; m; m = m->next)
+		if (!m->name)
+			mark_used(&used, m);
+	for (const struct config_middleware *m = c->middleware; m && m->name; m = m->next)
+		if (m->place.file && (config_has_login(m) || m->n_allow > 0) &&
+			config_index_find(&used, (uintptr_t)m, span_str("")) == CONFIG_INDEX_NONE)
+			audit_add(s, FINDING_UNPROTECTED, m->place, NULL,
+				arena_printf(s->scratch,
+					"no request meets the %s of middleware \"%s\", because "
+					"nothing uses it on this node; add middleware = [\"%s\"] "
+					"to a site%s",
+					config_has_login(m) ? "login" : "allow list", m->name,
+					m->name,
+					has_containers ? arena_printf(s->scratch,
+								 ", or %s@file to a container's "
+								 "middlewares label",
+								 m->name)
+						       : ""));
+}
+
+/* --- lists and conditions that see only a proxy --- */
+
+/* Finds an address of a trusted proxy that the list allows. */
+static const struct addr *allowed_proxy(
+	const struct config_listener *l, const struct config_middleware *m)
+{
+	for (const struct addr_prefix *p = l->trusted_proxies;
+		p < l->trusted_proxies + l->n_trusted_proxies; p++) {
+		/* A PROXY header supplies the visitor's address. */
+		if (!addr_set_overlaps(m->allow_set, p) ||
+			addr_in_any(&p->addr, l->accept_proxy, l->n_accept_proxy))
+			continue;
+		for (size_t i = 0; i < m->n_allow; i++)
+			if (addr_in_prefix(&m->allow[i].addr, p))
+				return &m->allow[i].addr;
+		return &p->addr;
+	}
+	return NULL;
+}
+
+/* Tests whether a trusted proxy can send s->sample to `plain` in place of the TLS listener. */
+static bool is_offloaded(struct audit *s, const struct config_listener *plain)
+{
+	const struct config_route *r;
+
+	sample_add_header(s->sample, "X-Forwarded-Proto", "https");
+	r = sample_route(s->sample, plain, &(struct sample_plan){0});
+	return r && config_route_offloads(r, span_str(s->sample->host));
+}
+
+static const char *proxy_mark_advice(struct route_ref w, bool is_up_to_site)
+{
+	if (w.route->nesting == 0 || config_route_site(w.route)->is_public)
+		return audit_mark_advice(w);
+	return is_up_to_site ? ", or set public = true on the site if this is intended"
+			     : ", or, if this is intended, set public = true on the site and here, "
+			       "and repeat the inherited access rules that should stay";
+}
+
+/* Checks the route's lists against the proxies that connect to `entrance`. */
+static void check_lists(struct audit *s, struct route_ref w, const struct config_listener *entrance)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	struct route_ref site = {w.listener, config_route_site(w.route)};
+	bool is_error = audit_has_paths(w);
+
+	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;) {
+		size_t scope = (uintptr_t)chain[i]->allow + is_error; /* a warning hides no error */
+		struct span key = span_str(entrance->name);
+		/* An entry's mark alone is not enough: it may only drop the site's login. */
+		bool is_up_to_site = w.route->is_public || audit_has_allow(site, chain[i]);
+		const struct addr *proxy;
+
+		if (!audit_restricts(chain[i]->allow_set) ||
+			(site.route->is_public && is_up_to_site) ||
+			config_index_find(&s->reported, scope, key) != CONFIG_INDEX_NONE)
+			continue;
+		proxy = allowed_proxy(entrance, chain[i]);
+		if (!proxy || !audit_reach(s, w, proxy) ||
+			(entrance != w.listener && !is_offloaded(s, entrance)))
+			continue;
+		config_index_add(&s->reported, scope, key, 0);
+		audit_add_sample(s, (struct route_ref){entrance, w.route}, is_error,
+			arena_printf(s->scratch,
+				"passes the allow list, and so does every visitor of that trusted "
+				"proxy; set client_address = \"header:X-Forwarded-For\" on "
+				"listener %s%s",
+				entrance->name, proxy_mark_advice(w, is_up_to_site)));
+	}
+}
+
+/* Tests whether the condition of `w` lets a proxy send s->sample past what stops a stranger. */
+static bool favors(struct audit *s, struct route_ref w, const struct addr *proxy)
+{
+	struct route_ref restricted = w, open = w;
+
+	s->sample->client = sample_stranger;
+	restricted.route = sample_route(s->sample, w.listener, &(struct sample_plan){0});
+	s->sample->client = *proxy;
+	open.route = sample_route(s->sample, w.listener, &(struct sample_plan){0});
+	if (!open.route || (open.route == w.route) == (restricted.route == w.route) ||
+		!audit_has_content(open.route) || !audit_admits(open, proxy))
+		return false;
+	return !restricted.route || !audit_has_content(restricted.route) ||
+	       audit_evaded(restricted, open, proxy) != EVADED_NOTHING;
+}
+
+/* Checks the route's condition in the same way. Its own `public` is meant only for the clients that match. */
+static void check_condition(
+	struct audit *s, struct route_ref w, const struct config_listener *entrance)
+{
+	struct sample_plan plan = {
+		.host = w.route->n_names > 0 ? w.route->names[0] : NULL, .routes = {w.route}};
+	struct clients clients = {0};
+
+	audit_clients_of_condition(&clients, w.route->match);
+	if (clients.n == 0 || (w.route->nesting > 0 && config_route_site(w.route)->is_public))
+		return;
+	audit_clients_of_networks(&clients, entrance->trusted_proxies, entrance->n_trusted_proxies);
+	for (const struct addr *proxy = clients.all; proxy < clients.all + clients.n; proxy++) {
+		if (!addr_in_any(proxy, entrance->trusted_proxies, entrance->n_trusted_proxies) ||
+			addr_in_any(proxy, entrance->accept_proxy, entrance->n_accept_proxy))
+			continue;
+		for (unsigned n = 0; audit_spend(s, WORK_TRY) && sample_make(s->sample, &plan, n);
+			n++)
+			if (favors(s, w, proxy) &&
+				(entrance == w.listener || is_offloaded(s, entrance)))
+				return audit_add_sample(s, (struct route_ref){entrance, w.route},
+					false,
+					arena_printf(s->scratch,
+						"gets in by match.client, and so does every "
+						"visitor of that trusted proxy; set "
+						"client_address = \"header:X-Forwarded-For\" "
+						"on listener %s",
+						entrance->name));
+	}
+}
+
+static void check_proxies(struct audit *s, struct route_ref w,
+	void (*check)(struct audit *s, struct route_ref w, const struct config_listener *entrance))
+{
+	const struct config *c = s->config;
+
+	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
+		if (l == w.listener ? l->n_trusted_proxies > 0 && !l->client_address_header
+				    : config_offloads_as_proxy(l, w.listener))
+			check(s, w, l);
+}
+
+/* --- the search --- */
+
+static void search_file(struct audit *s)
+{
+	check_unused(s);
+	for (struct route_ref w = {0}; audit_next(s->config, &w);) {
+		if (audit_is_candidate(w))
+			check_status_page(s, w);
+		if (audit_has_content(w.route))
+			check_proxies(s, w, check_lists);
+	}
+	audit_find_bypasses(s);
+	audit_find_forgeries(s);
+	/* These are only warnings, so they come last and cannot use up the work that finds an error. */
+	for (struct route_ref w = {0}; audit_next(s->config, &w);) {
+		check_proxies(s, w, check_condition);
+		audit_check_slash(s, w);
+		audit_check_ipv6(s, w);
+	}
+}
+
+static void search(void *arg)
+{
+	struct audit *s = arg;
+	const struct config *c = s->config;
+	bool is_cut_short;
+
+	s->sample = arena_alloc(s->scratch, sizeof(*s->sample));
+	if (c->n_listeners > 0)
+		s->servers = c->listeners[0].access->servers;
+	audit_screen_stars(s);
+	search_file(s);
+	is_cut_short = !audit_spend(s, 0);
+
+	/* Containers change without an edit, so they must neither cause nor hide an error in the file. */
+	s->sample->sees_containers = true;
+	s->work = s->n_findings = 0;
+	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
+		if (l->mode == MODE_HTTP && l->n_discovered > 0)
+			audit_find_in_labels(s, l);
+	if (is_cut_short || !audit_spend(s, 0))
+		audit_add(s, FINDING_UNPROTECTED,
+			(struct config_place){.file = s->config->file, .line = 1}, NULL,
+			"the search has reached its limit, so further ones may be unreported");
+}
+
+static struct config *run_search(struct config *c, struct config_report *report, bool may_refuse)
+{
+	struct audit s = {
+		.config = c, .report = report, .may_refuse = may_refuse, .is_screening = true};
+
+	if (!c)
+		return NULL;
+	s.last = &c->findings;
+	s.scratch = s.reported.arena = s.routes.arena = arena_try_new();
+	/* Without a complete screening, a starred route could get past an access rule. */
+	if (!s.scratch || !arena_try_both(c->arena, s.scratch, search, &s))
+		(s.is_screening ? config_report_fail : config_report_warn)(
+			report, "out of memory while looking for open doors");
+	arena_free(s.scratch);
+	if (report->n_errors == 0)
+		return c;
+	config_free(c);
+	return NULL;
+}
+
+struct config *audit_check(struct config *c, struct config_report *report)
+{
+	return run_search(c, report, true);
+}
+
+struct config *audit_running(struct config *c, struct config_report *report)
+{
+	return run_search(c, report, false);
+}

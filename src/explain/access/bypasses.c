@@ -1,0 +1,363 @@
+/* Finds the routes that take requests which the guard of another route is meant for. A guard is meant for
+ * the requests that its route matches, and for those that bring the same path to the same servers under
+ * another name of the site, through another listener or by a rewrite. */
+#include "explain/access/internal.h"
+
+#include "config/access/prepare.h"
+#include "config/access/rewrites.h"
+#include "hostmatch/precedence.h"
+#include "runtime/access/rewritten.h"
+#include "runtime/route.h"
+
+#include <stdio.h>
+
+/* How a request gets to the open route. */
+enum detour { DETOUR_NONE, DETOUR_NAME, DETOUR_LISTENER, DETOUR_REWRITE };
+
+struct pair {
+	struct audit *audit;
+	struct route_ref restricted, open;
+	const char *host; /* a pattern that both have; NULL: any name */
+	struct addr client;
+};
+
+bool audit_has_host(const struct config_route *r, const char *pattern)
+{
+	for (size_t i = 0; pattern && i < r->n_names; i++)
+		if (precedence_host_covers(r->names[i], pattern))
+			return true;
+	return r->n_names == 0;
+}
+
+int audit_first_host(const struct config_listener *l, const char *pattern)
+{
+	/* As a name, a wildcard matches itself and the less specific ones. */
+	int at = hostmatch_find(l->match, span_str(pattern ? pattern : ""));
+
+	while (at >= 0 && l->hosts[at].n_routes == l->hosts[at].n_discovered)
+		at = l->hosts[at].next;
+	return at;
+}
+
+static bool is_whole_host(const struct config_route *r)
+{
+	return !r->path[0] && !r->exact && !r->match;
+}
+
+static bool is_same_site(const struct pair *p)
+{
+	return config_route_site(p->restricted.route) == config_route_site(p->open.route);
+}
+
+/* A guard for all of a wildcard, or of all names, is a site of its own. */
+static bool is_other_site(const struct pair *p, const struct config_route *restricted)
+{
+	const struct config_listener *l = p->open.listener;
+	const struct config_host *h;
+
+	if (audit_is_router(p->restricted) || !is_whole_host(restricted) || !p->host ||
+		route_has_exact_host(restricted, p->host))
+		return false;
+	h = &l->hosts[audit_first_host(l, p->host)];
+	for (size_t i = h->n_routes - h->n_discovered; i-- > 0 && audit_spend(p->audit, WORK_LOOK);)
+		if (is_whole_host(&l->routes[h->routes[i]]))
+			return true;
+	return false;
+}
+
+/* --- reports --- */
+
+/* Another application below a wildcard is no part of the wildcard's site. */
+static bool leads_into_paths(const struct pair *p, enum detour detour)
+{
+	const struct config_route *site = config_route_site(p->restricted.route);
+
+	return audit_has_paths(p->restricted) && !audit_depends_on_star(p->restricted) &&
+	       (detour != DETOUR_NONE || is_same_site(p) || !is_other_site(p, site) ||
+		       audit_share_servers(p->audit, site, p->open.route) ||
+		       audit_share_servers(p->audit, p->restricted.route, p->open.route));
+}
+
+static bool lists_hosts_of(const struct config_route *r, const struct config_route *other)
+{
+	for (size_t i = 0; i < other->n_names; i++)
+		if (!route_has_exact_host(r, other->names[i]))
+			return false;
+	return other->n_names > 0 || r->n_names == 0;
+}
+
+static const char *fix_of(const struct pair *p, enum detour detour, enum evaded evaded)
+{
+	const struct config_route *restricted = p->restricted.route, *open = p->open.route;
+	bool is_narrower = strlen(open->path) < strlen(restricted->path);
+	struct audit *s = p->audit;
+
+	if (detour == DETOUR_REWRITE)
+		return text_eq(s->sample->path, open->path[0] ? open->path : "/")
+			       ? "repeat that access rule here"
+			       : arena_printf(s->scratch, "give %s the same access rule",
+					 s->sample->target);
+	if (detour == DETOUR_LISTENER)
+		return "add the same access rule on this listener";
+	if (evaded == EVADED_BLOCK && detour == DETOUR_NONE)
+		return arena_printf(
+			s->scratch, "set priority = %d on that block", open->priority + 1);
+	if (is_same_site(p) && restricted->nesting && is_narrower)
+		return arena_printf(
+			s->scratch, "set priority = %d on that access rule", open->priority + 1);
+	if (is_narrower || (restricted->match && is_whole_host(open)))
+		return !restricted->nesting && lists_hosts_of(open, restricted)
+			       ? "move that access rule into the paths of this site"
+			       : "add that access rule to the paths of this site";
+	if (restricted->match && !open->match)
+		return "add a copy of this entry with that match and access rule";
+	if (detour == DETOUR_NONE && !open->nesting && !restricted->nesting && !restricted->match &&
+		!is_whole_host(open) && lists_hosts_of(restricted, open))
+		return "move this entry into the paths of that site";
+	return "repeat that access rule here";
+}
+
+static void report(const struct pair *p, enum detour detour, enum evaded evaded)
+{
+	static const char *const names[] = {[EVADED_BLOCK] = "block",
+		[EVADED_LOGIN] = "login",
+		[EVADED_ALLOW] = "allow list",
+		[EVADED_DENY] = "deny list"};
+	struct audit *s = p->audit;
+
+	if (audit_is_router(p->open))
+		return audit_add_sample(s, p->restricted, false,
+			arena_printf(s->scratch,
+				"gets past this %s through a router of container %s; add that host "
+				"to this site, or give it a site with public = true if this is "
+				"intended",
+				names[evaded], audit_container(p->open.route)));
+	if (audit_is_router(p->restricted))
+		return audit_add_sample(s, p->open, false,
+			arena_printf(s->scratch,
+				"gets past the %s in the labels of container %s; repeat that "
+				"access rule for this path%s",
+				names[evaded], audit_container(p->restricted.route),
+				audit_mark_advice(p->open)));
+	audit_add_sample(s, p->open, leads_into_paths(p, detour),
+		arena_printf(s->scratch, "gets past the %s at %s%s; %s%s", names[evaded],
+			audit_line(s, p->restricted.route, p->open.route),
+			detour == DETOUR_NONE ? "" : " to the same servers",
+			fix_of(p, detour, evaded), audit_mark_advice(p->open)));
+}
+
+/* --- trying requests --- */
+
+const struct reach *audit_reach_of(struct route_ref w)
+{
+	const struct rewrites *all = w.listener->access->rewrites;
+	const struct reach *reach = all ? &all->reaches[w.route - w.listener->routes] : NULL;
+
+	return reach && reach->is_rewritten ? reach : NULL;
+}
+
+static const char *sent_path(struct audit *s, struct route_ref w, const char *path)
+{
+	return rewrites_apply(s->scratch, w.listener, w.route, path, &(unsigned){0});
+}
+
+static bool is_refused_after_rewrite(struct audit *s, struct route_ref w)
+{
+	struct match_input in = sample_input(s->sample, w.listener);
+	struct http_request request = s->sample->request;
+	struct config_listener own = sample_listener(s->sample, w.listener);
+	struct listener_access protection = *own.access;
+	struct rewritten_limits limits;
+	struct rewrites rewrites;
+	unsigned missed;
+
+	if (!audit_reach_of(w))
+		return false;
+	rewrites = *protection.rewrites;
+	rewrites.listener = &own;
+	protection.rewrites = &rewrites;
+	own.access = &protection;
+	request.path = span_str(
+		rewrites_apply(s->scratch, w.listener, w.route, s->sample->target, &missed));
+	in.request = &request;
+	return !span_eq(request.path, s->sample->request.path) &&
+	       rewritten_evades_rule(&own, (int)(w.route - own.routes), missed, &in, &limits);
+}
+
+/* Reports the current request, which takes the open route, if it gets past the guard. */
+static bool gets_through(const struct pair *p, enum detour detour)
+{
+	enum evaded evaded = audit_evaded(p->restricted, p->open, &p->audit->sample->client);
+
+	if (evaded == EVADED_NOTHING || is_refused_after_rewrite(p->audit, p->open))
+		return false;
+	if (p->audit->sample->sees_containers &&
+		audit_labels_intend(p->audit, p->restricted, p->open, p->host))
+		return false;
+	if (p->audit->is_screening &&
+		!audit_leaving_out_helps(p->audit, p->restricted, p->open, evaded))
+		return false;
+	report(p, detour, evaded);
+	return true;
+}
+
+static bool try_same_path(const struct pair *p, const char *host, enum detour detour)
+{
+	struct sample_plan plan = {
+		.host = host, .client = p->client, .routes = {p->restricted.route, p->open.route}};
+	struct audit *s = p->audit;
+	struct audit_sample *v = s->sample;
+
+	for (unsigned n = 0; audit_spend(s, WORK_TRY) && sample_make(v, &plan, n); n++) {
+		const struct config_route *taken;
+
+		if (!sample_matches(v, p->restricted.listener, p->restricted.route) ||
+			!sample_matches(v, p->open.listener, p->open.route) ||
+			(detour != DETOUR_NAME && !audit_has_host(p->restricted.route, v->host)))
+			continue;
+		taken = sample_route(v, p->open.listener, &plan);
+		if (taken == p->restricted.route) /* their order is the same for all requests */
+			return false;
+		if (taken == p->open.route && gets_through(p, detour))
+			return true;
+	}
+	return false;
+}
+
+/* Tries `start` with each ending of `wanted`, the path that the servers must get. */
+static bool try_endings(
+	const struct pair *p, struct sample_plan *plan, struct span start, const char *wanted)
+{
+	struct audit *s = p->audit;
+	char path[SAMPLE_TEXT_SIZE];
+
+	for (size_t i = 0; i <= strlen(wanted); i++) {
+		if ((wanted[i] && wanted[i] != '/') || !audit_spend(s, WORK_TRY))
+			continue;
+		snprintf(path, sizeof(path), "%.*s%s", (int)start.n,
+			start.n > 0 ? (const char *)start.p : "", wanted + i);
+		sample_set_path(s->sample, path);
+		if (sample_route(s->sample, p->open.listener, plan) == p->open.route &&
+			text_eq(sent_path(s, p->open, s->sample->path), wanted) &&
+			gets_through(p, DETOUR_REWRITE))
+			return true;
+	}
+	return false;
+}
+
+/* A request for the open route starts with its path, or with what one of its rewrites looks for. */
+static bool try_starts(const struct pair *p, struct sample_plan *plan, const char *wanted)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	bool found = try_endings(p, plan, span_str(p->open.route->path), wanted);
+
+	for (size_t i = config_middleware_chain(p->open.listener, p->open.route, chain); i-- > 0;) {
+		const struct config_rewrite *w = &chain[i]->rewrite;
+
+		for (size_t k = 0; k < w->strip_prefixes.n && !found; k++)
+			found = try_endings(p, plan, span_str(w->strip_prefixes.items[k]), wanted);
+		if (w->substitution.pattern && !found)
+			found = try_endings(p, plan, regex_prefix(w->substitution.pattern), wanted);
+	}
+	return found;
+}
+
+static bool try_rewrites(const struct pair *p)
+{
+	struct sample_plan plan = {.host = p->host,
+		.client = p->client,
+		.routes = {p->restricted.route, p->open.route},
+		.keeps_path = true};
+	const struct reach *open = audit_reach_of(p->open),
+			   *restricted = audit_reach_of(p->restricted);
+	struct audit *s = p->audit;
+
+	/* A rewrite to a fixed path publishes that path on purpose. */
+	if ((open ? open->is_fixed : !restricted) || p->open.route->private_path)
+		return false;
+	for (unsigned n = 0; audit_spend(s, WORK_TRY) && sample_make(s->sample, &plan, n); n++)
+		if (sample_route(s->sample, p->restricted.listener, &plan) == p->restricted.route &&
+			try_starts(p, &plan,
+				arena_strdup(
+					s->scratch, sent_path(s, p->restricted, s->sample->path))))
+			return true;
+	return false;
+}
+
+/* --- pairs of routes --- */
+
+/* Returns the route whose servers a guard protects. For a block, that is the one behind it. */
+static const struct config_route *protected_by(const struct pair *p)
+{
+	const struct config_listener *l = p->restricted.listener;
+	const struct config_route *restricted = p->restricted.route;
+
+	if (!config_route_refuses(restricted))
+		return restricted;
+	for (int at = audit_first_host(l, p->host); at >= 0; at = l->hosts[at].next)
+		for (size_t i = 0; i < l->hosts[at].n_routes - l->hosts[at].n_discovered &&
+				   audit_spend(p->audit, WORK_LOOK);
+			i++) {
+			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
+
+			if (r == p->open.route ||
+				(config_route_has_backends(r) && !r->match &&
+					route_has_path(r, span_str(restricted->path))))
+				return r;
+		}
+	return restricted;
+}
+
+/* Scans the host's routes if the guard is a block, so test this last. */
+static bool has_same_servers(const struct pair *p)
+{
+	return audit_share_servers(p->audit, protected_by(p), p->open.route);
+}
+
+static bool try_detours(const struct pair *p)
+{
+	const struct config_route *restricted = p->restricted.route, *open = p->open.route;
+	char name[HOSTNAME_SIZE];
+
+	if (p->restricted.listener != p->open.listener)
+		return has_same_servers(p) &&
+		       !audit_listener_is_closed(p->open.listener, sample_host(p->host, name)) &&
+		       try_same_path(p, p->host, DETOUR_LISTENER);
+	if ((!is_other_site(p, restricted) || has_same_servers(p)) &&
+		try_same_path(p, p->host, DETOUR_NONE))
+		return true;
+	for (size_t i = 0; i == 0 || i < open->n_names; i++) {
+		const char *other = open->n_names > 0 ? open->names[i] : NULL;
+
+		if (!audit_has_host(restricted, other) && has_same_servers(p) &&
+			try_same_path(p, other, DETOUR_NAME))
+			return true;
+	}
+	return !p->audit->skips_rewrites && config_route_has_backends(restricted) &&
+	       has_same_servers(p) && try_rewrites(p);
+}
+
+static bool may_meet(const struct pair *p)
+{
+	const char *a = p->restricted.route->path, *b = p->open.route->path;
+
+	return strncasecmp(a, b, strnlen(a, strlen(b))) == 0 ||
+	       ((audit_reach_of(p->restricted) || audit_reach_of(p->open)) &&
+		       audit_share_servers(p->audit, p->restricted.route, p->open.route));
+}
+
+void audit_try_pair(
+	struct audit *s, struct route_ref restricted, struct route_ref open, const char *host)
+{
+	struct pair p = {.audit = s, .restricted = restricted, .open = open, .host = host};
+
+	if (restricted.route == open.route || !audit_examines(s, open) ||
+		!audit_is_restricted(restricted) || !audit_is_candidate(open) || !may_meet(&p) ||
+		(config_route_site(open.route)->is_public && !is_same_site(&p)) ||
+		audit_is_reported(s, restricted, open))
+		return;
+	if (!audit_spend(s, WORK_TRY) || !audit_find_evader(restricted, open, &p.client) ||
+		audit_is_login_service(s, restricted, open) || !try_detours(&p))
+		return;
+	audit_mark_reported(s, restricted, open);
+}

@@ -1,0 +1,221 @@
+/* The limits, results and common questions of the search for open doors. */
+#include "explain/access/internal.h"
+
+#include "config/discovery.h"
+#include "config/routing/nodes.h"
+#include "http/authority.h"
+#include "runtime/route.h"
+
+enum { FINDINGS_MAX = 1000, WORK_MAX = 20000000 };
+
+/* The removal of a dead container's address waits for the search, and anyone's image can have labels. */
+enum { LABEL_WORK_MAX = WORK_MAX / 10 };
+
+bool audit_next(const struct config *c, struct route_ref *w)
+{
+	size_t at = w->route ? (size_t)(w->listener - c->listeners) : 0;
+	size_t next = w->route ? (size_t)(w->route - w->listener->routes) + 1 : 0;
+
+	for (; at < c->n_listeners; at++, next = 0) {
+		const struct config_listener *l = &c->listeners[at];
+
+		if (l->mode == MODE_HTTP && next < l->n_routes - l->n_discovered) {
+			*w = (struct route_ref){l, &l->routes[next]};
+			return true;
+		}
+	}
+	return false;
+}
+
+bool audit_spend(struct audit *s, size_t work)
+{
+	s->work += work;
+	return s->work < (s->sample->sees_containers ? LABEL_WORK_MAX : WORK_MAX) &&
+	       s->n_findings < FINDINGS_MAX;
+}
+
+void audit_add(struct audit *s, enum finding_kind kind, struct config_place at, const char *host,
+	const char *text)
+{
+	struct arena *arena = s->config->arena;
+	struct audit_finding *door = arena_alloc(arena, sizeof(*door));
+
+	door->place = arena_printf(arena, "%s:%u", at.file, at.line);
+	door->host = host ? arena_strdup(arena, host) : NULL;
+	door->text = arena_strdup(arena, text);
+	door->kind = kind;
+	*s->last = door;
+	s->last = &door->next;
+	s->n_findings += kind != FINDING_LEFT_OUT; /* the screening must not stop at FINDINGS_MAX */
+	config_report_warn(s->report, arena_printf(s->scratch, "%s: %s%s", door->place,
+					      kind == FINDING_LEFT_OUT ? "" : "open door: ", text));
+}
+
+void audit_add_sample(struct audit *s, struct route_ref open, bool is_error, const char *predicate)
+{
+	struct config_place at = {.file = open.route->file, .line = (unsigned)open.route->line};
+	const char *text = arena_printf(s->scratch, "%s %s",
+		sample_describe(s->sample, open.listener, s->scratch), predicate);
+
+	if (s->is_screening)
+		return audit_leave_out(s, open, is_error, text);
+	if (!is_error || !s->may_refuse || audit_depends_on_star(open))
+		return audit_add(s, FINDING_UNPROTECTED, at, s->sample->host, text);
+	s->n_findings++;
+	config_report_fail(s->report,
+		arena_printf(s->scratch, "%s:%u: open door: %s", at.file, at.line, text));
+}
+
+bool audit_is_reported(const struct audit *s, struct route_ref restricted, struct route_ref open)
+{
+	uintptr_t id = (uintptr_t)open.route;
+
+	return config_index_find(&s->reported, (uintptr_t)restricted.route,
+		       span_of(&id, sizeof(id))) != CONFIG_INDEX_NONE;
+}
+
+void audit_mark_reported(struct audit *s, struct route_ref restricted, struct route_ref open)
+{
+	uintptr_t *id = arena_alloc(s->scratch, sizeof(*id));
+
+	*id = (uintptr_t)open.route;
+	config_index_add(&s->reported, (uintptr_t)restricted.route, span_of(id, sizeof(*id)), 0);
+}
+
+bool audit_depends_on_star(struct route_ref w)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+
+	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;)
+		if (chain[i]->rewrite.has_star)
+			return true;
+	return w.route->star != STAR_NONE || w.route->inherits_from_star;
+}
+
+bool audit_examines(const struct audit *s, struct route_ref open)
+{
+	return !s->is_screening || open.route->star == STAR_APPLIES_IF_SAFE;
+}
+
+bool audit_has_paths(struct route_ref w)
+{
+	const struct config_route *first = config_route_site(w.route) + 1;
+
+	return first < w.listener->routes + w.listener->n_routes && first->nesting > 0;
+}
+
+const char *audit_mark_advice(struct route_ref open)
+{
+	/* In `paths`, the mark also drops the guards that the entry has now. */
+	return open.route->nesting && audit_is_restricted(open)
+		       ? ", or, if this is intended, set public = true here and repeat the "
+			 "inherited access rules that should stay"
+		       : ", or set public = true here if this is intended";
+}
+
+const char *audit_line(
+	struct audit *s, const struct config_route *r, const struct config_route *from)
+{
+	return text_eq(r->file, from->file)
+		       ? arena_printf(s->scratch, "line %d", r->line)
+		       : arena_printf(s->scratch, "line %d of %s", r->line, r->file);
+}
+
+/* The servers of such a backend change without an edit, so they must not decide whether a file loads. */
+static bool is_discovered(const struct audit *s, int backend)
+{
+	return text_starts(s->config->backends[backend].name, CONFIG_DISCOVERED_PREFIX);
+}
+
+static bool leads_to(const struct audit *s, const struct config_route *r, int backend)
+{
+	for (size_t i = 0; i < config_route_n_backends(r); i++) {
+		int own = config_route_backend(r, i);
+
+		if (own == backend ||
+			(server_sets_overlap(&s->servers[own], &s->servers[backend]) &&
+				(s->sample->sees_containers ||
+					(!is_discovered(s, own) && !is_discovered(s, backend)))))
+			return true;
+	}
+	return false;
+}
+
+static bool share_node(const struct config_route *a, const struct config_route *b)
+{
+	for (size_t i = 0; i < a->n_nodes; i++)
+		if (!config_route_leaves_out(b, a->nodes[i]))
+			return true;
+	return a->n_nodes == 0;
+}
+
+bool audit_share_servers(
+	const struct audit *s, const struct config_route *a, const struct config_route *b)
+{
+	for (size_t i = 0; i < config_route_n_backends(b); i++)
+		if (leads_to(s, a, config_route_backend(b, i)) &&
+			(!s->servers[config_route_backend(b, i)].is_local || share_node(a, b)))
+			return true;
+	return false;
+}
+
+bool audit_is_candidate(struct route_ref w)
+{
+	return !w.route->is_public && audit_has_content(w.route);
+}
+
+bool audit_has_content(const struct config_route *r)
+{
+	/* These two pages tell no more than a response with `healthy_if`. */
+	if (config_route_is_status_page(r) &&
+		(text_eq(r->path, "/health") || text_eq(r->path, "/ready")))
+		return false;
+	return config_route_serves_content(r);
+}
+
+/* Tests whether the service's URL is a public one that leads through the route. */
+static bool has_url(const struct config_route *r, const struct config_forward_auth *auth)
+{
+	struct http_authority a;
+
+	for (size_t i = 0; i < r->n_names && http_authority_parse(span_str(auth->authority), &a);
+		i++)
+		if (span_eq(a.host, span_str(r->names[i])))
+			return route_has_path(r, span_of(auth->target, strcspn(auth->target, "?")));
+	return false;
+}
+
+bool audit_is_login_service(
+	const struct audit *s, struct route_ref restricted, struct route_ref open)
+{
+	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+
+	/* An application that is its own login service has other pages too. */
+	if (audit_share_servers(s, restricted.route, open.route))
+		return false;
+	for (size_t i = config_middleware_chain(restricted.listener, restricted.route, chain);
+		i-- > 0;) {
+		const struct config_forward_auth *auth = &chain[i]->forward_auth;
+
+		if (auth->url &&
+			(leads_to(s, open.route, auth->backend) || has_url(open.route, auth)))
+			return true;
+	}
+	return false;
+}
+
+bool audit_reach(struct audit *s, struct route_ref w, const struct addr *client)
+{
+	for (size_t i = 0; i == 0 || i < w.route->n_names; i++) {
+		struct sample_plan plan = {.host = w.route->n_names > 0 ? w.route->names[i] : NULL,
+			.client = *client,
+			.routes = {w.route}};
+
+		for (unsigned n = 0; audit_spend(s, WORK_TRY) && sample_make(s->sample, &plan, n);
+			n++)
+			if (sample_route(s->sample, w.listener, &plan) == w.route &&
+				addr_ip_eq(&s->sample->client, client))
+				return audit_admits(w, client);
+	}
+	return false;
+}

@@ -1,0 +1,214 @@
+/* The parts of the search for open doors. */
+#ifndef EXPLAIN_ACCESS_INTERNAL_H
+#define EXPLAIN_ACCESS_INTERNAL_H
+
+#include "config/access/server_sets.h"
+#include "config/middleware/settings.h"
+#include "config/reader/index.h"
+#include "explain/access/audit.h"
+#include "explain/access/sample.h"
+
+struct audit {
+	struct config *config;
+	struct arena *scratch;
+	struct config_report *report;
+	const struct server_set *servers; /* by backend */
+	struct config_index reported, routes;
+	const struct audit_finding **last;
+	size_t n_findings, work;
+	bool may_refuse;
+	bool is_screening;		   /* it only looks for starred routes to leave out */
+	bool has_left_out, skips_rewrites; /* while it screens */
+	struct audit_sample *sample;	   /* the request being tried */
+};
+
+/* A route with its listener. */
+struct route_ref {
+	const struct config_listener *listener;
+	const struct config_route *route;
+};
+
+/* --- findings.c --- */
+
+/* Steps through the configured HTTP routes. *w starts zeroed. */
+bool audit_next(const struct config *c, struct route_ref *w);
+
+/* The cost of looking at a route, and of trying a request. */
+enum { WORK_LOOK = 1, WORK_TRY = 50 };
+
+/* Counts work. Returns false once the search has reached one of its limits. */
+bool audit_spend(struct audit *s, size_t work);
+
+/* Lists a door. If `host` is not NULL, it is that of the example request. */
+void audit_add(struct audit *s, enum finding_kind kind, struct config_place at, const char *host,
+	const char *text);
+
+/* Lists a door at `open`, with s->sample as the subject of `predicate`. A file that a release has loaded must
+ * keep loading, so a new kind of door cannot be an error. */
+void audit_add_sample(struct audit *s, struct route_ref open, bool is_error, const char *predicate);
+
+/* A pair of routes is listed only once. */
+bool audit_is_reported(const struct audit *s, struct route_ref restricted, struct route_ref open);
+void audit_mark_reported(struct audit *s, struct route_ref restricted, struct route_ref open);
+
+/* Tests whether a final star affects the route's path, rules or rewrite. Its doors are then never errors,
+ * because a stored revision can have them, and cannot be edited. */
+bool audit_depends_on_star(struct route_ref w);
+
+/* Tests whether this pass of the search looks at the doors through a route. */
+bool audit_examines(const struct audit *s, struct route_ref open);
+
+/* Tests whether the route is a site with `paths`, or one of its entries. */
+bool audit_has_paths(struct route_ref w);
+
+/* Returns the end of a message, which says how to keep the route open. */
+const char *audit_mark_advice(struct route_ref open);
+
+/* Returns "line N" of `r` for a message about `from`, with the file if that differs. */
+const char *audit_line(
+	struct audit *s, const struct config_route *r, const struct config_route *from);
+
+bool audit_share_servers(
+	const struct audit *s, const struct config_route *a, const struct config_route *b);
+
+/* Tests whether a route reveals something without saying that this is intended. */
+bool audit_is_candidate(struct route_ref w);
+
+/* Tests whether the route serves anything that a guard could protect. */
+bool audit_has_content(const struct config_route *r);
+
+/* Tests whether `open` leads to a login service that `restricted` asks. */
+bool audit_is_login_service(
+	const struct audit *s, struct route_ref restricted, struct route_ref open);
+
+/* Makes s->sample a request from `client` that takes the route. Returns false if none was found. */
+bool audit_reach(struct audit *s, struct route_ref w, const struct addr *client);
+
+/* --- clients.c --- */
+
+enum evaded { EVADED_NOTHING, EVADED_BLOCK, EVADED_LOGIN, EVADED_ALLOW, EVADED_DENY };
+
+bool audit_is_restricted(struct route_ref w);
+bool audit_has_login(struct route_ref w);
+bool audit_has_allow_list(struct route_ref w); /* one that keeps strangers out */
+bool audit_admits(struct route_ref w, const struct addr *client);
+
+/* Tests whether an allow list leaves out most of the internet. */
+bool audit_restricts(const struct addr_set *allow);
+
+/* Tests whether the route has the allow list of `m`. */
+bool audit_has_allow(struct route_ref w, const struct config_middleware *m);
+
+/* Tests whether the route's address lists together refuse every client that one list refuses. That list is
+ * `allow` or `deny`, and the other is NULL. */
+bool audit_is_as_strict(struct audit *s, struct route_ref w, const struct addr_set *allow,
+	const struct addr_set *deny);
+
+/* Finds an address that the route admits, if possible sample_stranger. */
+bool audit_find_client(struct route_ref w, struct addr *ret);
+
+/* Tests whether a listener keeps strangers from a host, whatever the route. */
+bool audit_listener_is_closed(const struct config_listener *l, const char *host);
+
+/* Returns what a client would meet on `restricted`, but gets past on `open`. */
+enum evaded audit_evaded(
+	struct route_ref restricted, struct route_ref open, const struct addr *client);
+
+/* Finds a client for which that is something. */
+bool audit_find_evader(struct route_ref restricted, struct route_ref open, struct addr *ret);
+
+enum { CLIENTS_MAX = 64 };
+
+/* Sample addresses: the first and the last of each network, as far as they fit. */
+struct clients {
+	struct addr all[CLIENTS_MAX];
+	size_t n;
+};
+
+void audit_clients_of_networks(struct clients *to, const struct addr_prefix *all, size_t n);
+
+/* Samples the networks that a condition tests. `c` may be NULL. */
+void audit_clients_of_condition(struct clients *to, const struct config_condition *c);
+
+/* --- gaps.c --- */
+
+/* Lists a guard on "/admin/" if "/admin" reaches the same servers without it. */
+void audit_check_slash(struct audit *s, struct route_ref restricted);
+
+/* Lists a route that denies all of IPv4, and admits IPv6. */
+void audit_check_ipv6(struct audit *s, struct route_ref w);
+
+/* --- bypasses.c --- */
+
+/* In these, a NULL pattern stands for any name. The second skips the hosts that only containers have. */
+bool audit_has_host(const struct config_route *r, const char *pattern);
+int audit_first_host(const struct config_listener *l, const char *pattern);
+
+/* Returns NULL unless the route rewrites paths on a listener with guards. */
+const struct reach *audit_reach_of(struct route_ref w);
+
+/* Lists `open` once if it takes a request that `restricted` is meant for. Both serve the pattern `host`. */
+void audit_try_pair(
+	struct audit *s, struct route_ref restricted, struct route_ref open, const char *host);
+
+/* --- pairs.c --- */
+
+/* Lists the routes that take requests which the guard of another is meant for, or that serve its files. */
+void audit_find_bypasses(struct audit *s);
+
+/* --- stars.c --- */
+
+/* Leaves out the starred routes that must not apply, and then clears s->is_screening. */
+void audit_screen_stars(struct audit *s);
+
+/* The screening calls this in place of listing a door, which `text` describes. */
+void audit_leave_out(struct audit *s, struct route_ref open, bool is_error, const char *text);
+
+/* Tests for an entry of `paths` with a login or an allow list. It is left out only if it takes requests away
+ * from the route with the other rule. */
+bool audit_inherits_admission(struct route_ref w);
+
+/* Tests whether leaving out `open` protects anything, now that s->sample gets past the guard through it. */
+bool audit_leaving_out_helps(const struct audit *s, struct route_ref restricted,
+	struct route_ref open, enum evaded evaded);
+
+/* --- folders.c --- */
+
+/* Lists the routes with another folder that contains what the guard protects. */
+void audit_check_folders(struct audit *s, struct route_ref restricted);
+
+/* --- labels.c --- */
+
+/* Tests whether the route comes from a container's labels. */
+bool audit_is_router(struct route_ref w);
+
+const char *audit_container(const struct config_route *router);
+
+/* Tests whether `r` lists the very host pattern of the router. */
+bool audit_names_host_of(const struct config_route *r, const struct config_route *router);
+
+/* Tests whether the labels alone would bring s->sample on `l` to the router's servers. */
+bool audit_labels_serve(
+	const struct audit *s, const struct config_listener *l, const struct config_route *router);
+
+/* Tests whether the labels alone exempt s->sample from the guard, which is on the pattern `host`. One of the
+ * two routes is a router. */
+bool audit_labels_intend(
+	struct audit *s, struct route_ref restricted, struct route_ref open, const char *host);
+
+/* Lists the doors between the file and the routers of an HTTP listener. */
+void audit_find_in_labels(struct audit *s, const struct config_listener *l);
+
+/* --- overrides.c --- */
+
+/* Lists a site that replaces the router without the same guards, or that evades its ClientIP() rule. Both
+ * serve the pattern `host` on one listener. Returns whether it has listed the site. */
+bool audit_check_override(
+	struct audit *s, struct route_ref router, struct route_ref site, const char *host);
+
+/* --- identity.c --- */
+
+/* Lists the routes that pass a visitor's own identity header to servers that trust it. */
+void audit_find_forgeries(struct audit *s);
+
+#endif

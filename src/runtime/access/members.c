@@ -1,0 +1,162 @@
+#include "runtime/access/members.h"
+
+#include "config/access/listing.h"
+#include "config/access/prepare.h"
+#include "runtime/route.h"
+#include "runtime/snapshot.h"
+
+#include <stdio.h>
+
+static const struct users *find_users(const void *snapshot, const char *path)
+{
+	return snapshot ? snapshot_users(snapshot, path) : NULL;
+}
+
+struct access_users access_current_users(const struct snapshot *v)
+{
+	return (struct access_users){find_users, v};
+}
+
+enum route_test member_rules_evaluate(
+	const struct member_rules_probe *p, const struct config_condition *condition)
+{
+	struct match_input in = *p->in;
+	enum match_result result;
+
+	in.is_ambiguous = false;
+	in.listener = p->listener;
+	result = match_condition(condition, &in, p->path);
+	p->in->regex_spent = in.regex_spent;
+	if (in.is_ambiguous || result == MATCH_LIMIT || result == MATCH_MAYBE)
+		return ROUTE_TEST_UNKNOWN;
+	return result == MATCH_YES ? ROUTE_TEST_HOLDS : ROUTE_TEST_FAILS;
+}
+
+enum route_test member_rules_test(void *probe, const struct announced_route *entry)
+{
+	const struct member_rules_probe *p = probe;
+	const struct config_route *own = config_route_with_condition(p->listener, entry);
+
+	if (!own || (entry->flags & ANNOUNCED_PRIVATE_CONDITION && !p->trusts_private))
+		return ROUTE_TEST_UNKNOWN;
+	if (entry->flags & ANNOUNCED_PRIVATE_PATH && !route_has_path(own, p->path))
+		return ROUTE_TEST_FAILS;
+	return own->match ? member_rules_evaluate(p, own->match) : ROUTE_TEST_HOLDS;
+}
+
+/* Uses the policy as configured. Its mode cannot change with the files. */
+static const struct mtls_policy *policy_of(const struct own_request *own)
+{
+	const struct config_tls *tls = own->listener->tls;
+
+	return tls && tls->certs ? mtls_policy_for(certs_policies(tls->certs), own->in->host)
+				 : NULL;
+}
+
+enum { PROTECTION_BYTES_MAX = 2 * GUARDS_BYTES_MAX };
+
+/* Returns the guards of the request's host, followed by those of its route. */
+static struct span protection_of(const struct own_request *own, uint8_t buf[PROTECTION_BYTES_MAX])
+{
+	struct access_users users = access_current_users(own->snapshot);
+	size_t n = guards_of_host(own->listener, policy_of(own), &users, buf).n;
+
+	return span_of(buf, n + (own->route ? guards_of_route(own->route, &users, buf + n).n : 0));
+}
+
+bool member_rules_are_kept(const struct route_candidates *theirs, const struct own_request *own)
+{
+	uint8_t buf[PROTECTION_BYTES_MAX];
+	struct protection want = {.of_route = protection_of(own, buf)};
+
+	for (size_t i = 0; i < theirs->n; i++) {
+		struct protection have = route_protection(theirs, i);
+
+		if (protection_lacks(have, want, GUARDS_ALL) != GUARDS_NONE ||
+			protection_has(have, ANNOUNCED_RULE_CLIENT_CERT) ||
+			protection_has(want, ANNOUNCED_RULE_CLIENT_CERT))
+			return false;
+	}
+	return theirs->is_complete;
+}
+
+bool member_rules_are_exceeded(const struct route_candidates *theirs, const struct own_request *own)
+{
+	uint8_t buf[PROTECTION_BYTES_MAX];
+	struct protection have = {.of_route = protection_of(own, buf)};
+
+	for (size_t i = 0; i < theirs->n; i++)
+		if (protection_lacks(have, route_protection(theirs, i), GUARDS_ALL) != GUARDS_NONE)
+			return true;
+	return false;
+}
+
+/* --- rewrites on the member --- */
+
+enum route_test member_rules_has_condition(void *condition, const struct announced_route *entry)
+{
+	return entry->condition == *(const uint64_t *)condition ? ROUTE_TEST_HOLDS
+								: ROUTE_TEST_FAILS;
+}
+
+/* Looks up a typical request of one of this node's routes in both tables. A member that guards it too
+ * refuses the rewritten requests itself. `rewriting` is the protection of its rewriting route. */
+static bool lacks_guards_of(struct announced_route route, struct span host,
+	const struct route_table *ours, const struct route_table *theirs,
+	struct protection rewriting)
+{
+	char path[ANNOUNCED_PATH_MAX + 3];
+	struct route_query query = {
+		.host = host, .test = member_rules_has_condition, .arg = &route.condition};
+	struct route_candidates found;
+	struct protection want;
+
+	/* The suffix avoids exact routes and longer prefixes. */
+	snprintf(path, sizeof(path), "%s%s", route.path,
+		route.flags & ANNOUNCED_EXACT ? "" : "/\x7f");
+	query.path = span_str(path[0] ? path : "/");
+	route_table_find(ours, &query, &found);
+	want = (struct protection){.of_route = found.n > 0 ? found.all[0]->rules : route.rules};
+	if (protection_lacks(rewriting, want, GUARDS_LIMIT_KINDS) == GUARDS_NONE)
+		return false;
+	route_table_find(theirs, &query, &found);
+	return found.n == 0 || protection_lacks(route_protection(&found, 0), want,
+				       GUARDS_LIMIT_KINDS) != GUARDS_NONE;
+}
+
+/* An error response for all remaining paths is a default, and no guard. */
+static bool may_guard(const struct config_route *r)
+{
+	if (config_route_lacks_container(r))
+		return false;
+	return config_route_refuses(r) ? r->path[0] || r->match : r->middleware != NULL;
+}
+
+static bool lacks_guards_of_host(const struct own_request *own, const struct route_table *ours,
+	const struct route_table *theirs, struct protection rewriting)
+{
+	const struct config_listener *l = own->listener;
+
+	for (int at = hostmatch_find(l->match, own->in->host); at != HOSTMATCH_NONE;
+		at = l->hosts[at].next)
+		for (size_t i = 0; i < l->hosts[at].n_routes; i++) {
+			size_t route = l->hosts[at].routes[i];
+
+			if (may_guard(&l->routes[route]) &&
+				(!ours || lacks_guards_of(route_listing_entry(l, route),
+						  own->in->host, ours, theirs, rewriting)))
+				return true;
+		}
+	return false;
+}
+
+bool member_rules_rewrite_may_evade(const struct route_table *ours,
+	const struct route_table *theirs, const struct route_candidates *found,
+	const struct own_request *own)
+{
+	for (size_t i = 0; i < found->n; i++)
+		if (found->all[i]->flags & ANNOUNCED_REWRITES &&
+			lacks_guards_of_host(own, ours, theirs, route_protection(found, i)))
+			return true;
+	return false;
+}

@@ -74,6 +74,13 @@ sees_all_subsystems=$sees_all_subsystems'|control/monitoring/stats/(cluster|heal
 # Only these files may compare a route's action. Others ask for a property, so that they also handle a new action.
 compares_actions='src/config/route\.h|src/config/routing/action\.[ch]'
 
+# Only these files may read the settings of logins and address lists: their readers, the workers that enforce them, and
+# a few that use one setting for another purpose. All others ask src/config/access/access.h, and so see a new rule too.
+rule_settings='[.>](auth\.users|forward_auth\.url|allow_set|deny_set|is_as_strict)|users_digest\('
+reads_rule_settings='src/config/(middleware|schema|discovered)/.*|src/config/access/(compare|prepare)\.c|src/data/.*'
+reads_rule_settings=$reads_rule_settings'|src/config/(config\.h|route\.h|users\.[ch]|routing/nodes\.c|sites/inherit\.c)|src/runtime/load_counters\.c'
+reads_rule_settings=$reads_rule_settings'|src/control/(admin/diagnose/diagnose|lifecycle/shared_config/host_(targets|tests)|monitoring/site_test/page)\.c'
+
 # These folders of lib make no system calls: time, packets and randomness are passed in as arguments.
 pure='sni proxyproto hostmatch http balance health outlier overload prefixset ratelimit wheel ring textbuf gossip elect mirror traefik rollout url keydoc cause'
 system_headers='sys/(socket|epoll|eventfd|time|un|uio|random)\.h|netinet/|netdb\.h|pthread\.h|threads\.h|unistd\.h'
@@ -176,6 +183,10 @@ rule 'no code overlooks a new route action' "$(ignored_actions $(sources src | g
 rule 'that rule finds a comparison and a default' "$(
 	echo 'if (r->action != ACTION_BACKEND)' | ignored_actions | grep -q . || echo missed the comparison
 	printf 'switch (r->action) {\ncase ACTION_BACKEND:\ndefault:\n' | ignored_actions | grep -q . || echo missed the default
+)"
+rule 'no code compares access rules by itself' "$(
+	sources src | grep -vxE "$reads_rule_settings" | xargs grep -HnE "$rule_settings" |
+		sed 's|$|: use src/config/access/access.h|'
 )"
 rule 'internal headers are included only from their own folder' "$(
 	includes lib src | grep '[/_]internal\.h$' | while read -r file line header; do

@@ -105,9 +105,8 @@ struct config_listener {
 	const struct addr_prefix *allow, *deny; /* client networks; an empty `allow` allows all */
 	size_t n_allow, n_deny;
 	const struct addr_set *allow_set, *deny_set; /* the same networks, for lookups */
-	uint64_t allow_digest, deny_digest;
-	const struct listener_access *access;	   /* config/access/prepare.h */
-	const struct addr_prefix *trusted_proxies; /* their forwarding headers are kept */
+	const struct listener_access *access;	     /* config/access/prepare.h */
+	const struct addr_prefix *trusted_proxies;   /* their forwarding headers are kept */
 	size_t n_trusted_proxies;
 	const char *client_address_header; /* names the client behind a proxy; NULL: the peer */
 	uint32_t omitted_headers;	   /* not in forwarded_headers; bit N is http_field_id N */

@@ -3,6 +3,7 @@
 #define CONFIG_ROUTE_H
 
 #include "balance/balance.h"
+#include "config/access/access.h"
 #include "config/discovered/state.h"
 #include "config/middleware.h"
 #include "config/routing/action.h"
@@ -128,7 +129,8 @@ struct config_route {
 	const struct addr_set *allow_set, *deny_set; /* the same networks, for lookups */
 	struct config_listener_timeouts timeouts;   /* the listener's, with the route's overrides */
 	const struct config_middleware *middleware; /* NULL: none */
-	const char *closed; /* why a discovered route refuses its clients; may be NULL */
+	struct access_list rules; /* of the middleware, the lists above and a refusal */
+	const char *closed;	  /* why a discovered route refuses its clients; may be NULL */
 	enum config_closed_by closed_by; /* the same as a value */
 	/* What discovered.conf says about a route's containers: STOPPING until a list confirms that none
 	 * is ready, and then STOPPED, whatever the reason. All other routes are SERVING. */

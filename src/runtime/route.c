@@ -1,7 +1,6 @@
 #include "runtime/route.h"
 
 #include "base/wire.h"
-#include "config/routing/check.h"
 #include "config/routing/condition.h"
 #include "config/routing/prefix_index.h"
 #include "config/sites/fallback.h"
@@ -74,6 +73,15 @@ bool route_has_path(const struct config_route *route, struct span path)
 	return has_path(route, path);
 }
 
+/* Tests whether `r` refuses all requests, or has middleware that refuses, limits or counts them and that `other`
+ * lacks. */
+static __attribute__((noinline)) bool has_extra_rule(
+	const struct config_route *r, const struct config_route *other)
+{
+	return config_route_refuses(r) ||
+	       access_lacks(access_of_route(other), access_of_route(r), ACCESS_SAME_INSTANCES);
+}
+
 static inline enum match_result meets_condition(
 	const struct config_route *r, struct match_input *in, struct span path)
 {
@@ -96,7 +104,7 @@ static inline int route_among(const struct config_listener *listener, const uint
 		if (r->priority <= floor)
 			break;
 		result = meets_condition(r, in, path);
-		if (result == MATCH_MAYBE && !config_route_has_extra_guard(r, in->chosen))
+		if (result == MATCH_MAYBE && !has_extra_rule(r, in->chosen))
 			continue;
 		if (result != MATCH_NO)
 			return result == MATCH_LIMIT ? ROUTE_MATCH_LIMIT : route;
@@ -323,9 +331,8 @@ int route_reading(const struct config_listener *listener, struct match_input *in
 	in->chosen = NULL;
 	if (other == ROUTE_MATCH_LIMIT)
 		return other;
-	return other >= 0 && config_route_has_extra_guard(&listener->routes[other], chosen)
-		       ? ROUTE_BAD_PATH
-		       : route;
+	return other >= 0 && has_extra_rule(&listener->routes[other], chosen) ? ROUTE_BAD_PATH
+									      : route;
 }
 
 /* --- paths that servers may interpret in several ways ("readings") ---
@@ -358,9 +365,9 @@ static __attribute__((noinline)) int route_ambiguous(
 
 /* Tests whether route `r` enforces a rule that `chosen` lacks. A match condition can be such a
  * rule, because it can divert unauthorised clients. */
-static bool is_guard(const struct config_route *r, const struct config_route *chosen)
+static bool may_be_evaded(const struct config_route *r, const struct config_route *chosen)
 {
-	return config_route_is_protected(r) || config_route_has_extra_guard(r, chosen) ||
+	return access_is_restricted(r) || has_extra_rule(r, chosen) ||
 	       (r->match && (!config_route_has_backends(r) || condition_tests_client(r->match)));
 }
 
@@ -380,7 +387,7 @@ static enum host_rules rules_of(const struct config_listener *listener, struct s
 
 			if (r->match)
 				return RULES_CONDITIONS;
-			if (h->routes[i] != route && is_guard(r, &listener->routes[route]))
+			if (h->routes[i] != route && may_be_evaded(r, &listener->routes[route]))
 				found = RULES_PROTECTION;
 		}
 	}
@@ -401,7 +408,7 @@ static __attribute__((noinline)) bool may_bypass_protection(const struct config_
 		int other = route_reading(listener, in, readings.paths[i]);
 
 		if (other < 0 ? has_conditions
-			      : other != route && is_guard(&listener->routes[other],
+			      : other != route && may_be_evaded(&listener->routes[other],
 							  &listener->routes[route]))
 			return true;
 	}

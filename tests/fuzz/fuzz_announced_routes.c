@@ -45,8 +45,8 @@ static void check_table(const struct route_table *t)
 		BUG_ON(!found.is_routed && !r->condition && !strchr(r->path, ';') &&
 			!(r->flags & (ANNOUNCED_HOST_RULES | ANNOUNCED_EXACT)));
 		for (size_t i = 0; i < found.n; i++)
-			BUG_ON(protection_lacks(route_protection(&found, i),
-				       route_protection(&found, i), GUARDS_ALL) != GUARDS_NONE);
+			BUG_ON(access_lacks(route_candidate_rules(&found, i),
+				route_candidate_rules(&found, i), ACCESS_SAME_SETTINGS));
 	}
 }
 

@@ -1,121 +1,167 @@
+/* Sets of rules, and the questions about a single one. */
 #include "config/access/access.h"
 
+#include "config/access/prepare.h"
 #include "config/middleware/type.h"
-#include "config/users.h"
+#include "tls/certs.h"
 #include "tls/mtls_policy.h"
 
-static void put_guard(struct wire_writer *w, unsigned kind, uint64_t digest)
+_Static_assert(
+	ACCESS_ENCODED_MAX >= ANNOUNCED_RULE_BYTES * ((CONFIG_USES_MAX + 1) * CONFIG_TYPES_MAX + 3),
+	"the rules of a listener or a route fit");
+
+/* --- sets --- */
+
+struct access_set access_of_route(const struct config_route *r)
 {
-	wire_put_u8(w, (uint8_t)kind);
-	wire_put_u64(w, digest | 1);
+	return r ? (struct access_set){.of_route = r->rules} : (struct access_set){0};
 }
 
-static uint64_t digest_of_users(const struct config_auth *auth, const struct access_users *users)
+struct access_set access_of_request(const struct config_listener *l, const struct config_route *r)
 {
-	const struct users *now = users && auth->file ? users->find(users->arg, auth->file) : NULL;
+	struct access_set s = access_of_route(r);
 
-	return users_digest(now ? now : auth->users);
+	s.of_listener = l->access->of_requests;
+	return s;
 }
 
-static void put_group(
-	struct wire_writer *w, const struct config_middleware *m, const struct access_users *users)
+struct access_set access_of_host(const struct config_listener *l, const struct config_route *r,
+	const struct mtls_policy *policy)
 {
-	for (size_t i = 0; m->is_guard && i < config_n_types; i++) {
-		const struct config_middleware_type *t = config_middleware_types[i];
+	struct access_set s = access_of_route(r);
 
-		if (m->digests[i])
-			put_guard(w, t->kind | (t->guard == GUARD_LIMIT ? ANNOUNCED_RULE_LIMIT : 0),
-				m->digests[i] + (t->kind == ANNOUNCED_RULE_AUTH
-								? digest_of_users(&m->auth, users)
-								: 0));
-	}
-}
-
-static struct span put_groups(
-	struct wire_writer *w, const struct config_middleware *m, const struct access_users *users)
-{
-	for (size_t i = 0; m && i <= m->n_uses; i++)
-		put_group(w, i < m->n_uses ? m->uses[i] : m, users);
-	return span_of(w->start, wire_written(w));
-}
-
-struct span guards_of_host(const struct config_listener *l, const struct mtls_policy *policy,
-	const struct access_users *users, uint8_t buf[GUARDS_BYTES_MAX])
-{
-	struct wire_writer w = wire_write(buf, GUARDS_BYTES_MAX);
-
+	s.of_listener = l->access->announced;
 	if (policy && policy->mode == CLIENT_AUTH_REQUIRED)
-		put_guard(&w, ANNOUNCED_RULE_CLIENT_CERT, policy->trust->digest);
-	if (l->n_allow > 0)
-		put_guard(&w, ANNOUNCED_RULE_ALLOW, l->allow_digest);
-	if (l->n_deny > 0)
-		put_guard(&w, ANNOUNCED_RULE_DENY, l->deny_digest);
-	return put_groups(&w, l->middleware, users);
+		s.certificate = policy->trust->digest | 1;
+	return s;
 }
 
-struct span guards_of_route(const struct config_route *r, const struct access_users *users,
-	uint8_t buf[GUARDS_BYTES_MAX])
+const struct mtls_policy *access_client_policy(const struct config_listener *l, struct span host)
 {
-	struct wire_writer w = wire_write(buf, GUARDS_BYTES_MAX);
-
-	if (config_route_refuses(r) && !config_route_gives_way(r))
-		put_guard(&w, ANNOUNCED_RULE_REFUSAL, 0);
-	return put_groups(&w, r->middleware, users);
+	return l->tls && l->tls->certs ? mtls_policy_for(certs_policies(l->tls->certs), host)
+				       : NULL;
 }
 
-/* --- comparison --- */
-
-static bool is_unknown(const uint8_t *guard)
+struct access_set access_decode(struct span of_listener, struct span of_route)
 {
-	static const uint8_t zero[ANNOUNCED_RULE_BYTES - 1];
-
-	return memcmp(guard + 1, zero, sizeof(zero)) == 0;
+	return (struct access_set){
+		.of_listener = {of_listener.n / ANNOUNCED_RULE_BYTES, NULL, of_listener.p},
+		.of_route = {of_route.n / ANNOUNCED_RULE_BYTES, NULL, of_route.p}};
 }
 
-static bool lists(struct span guards, const uint8_t *guard, bool by_kind)
+struct span access_encode(struct access_set s, uint8_t buf[ACCESS_ENCODED_MAX])
 {
-	for (size_t i = 0; i < guards.n; i += ANNOUNCED_RULE_BYTES)
-		if (guards.p[i] == guard[0] &&
-			(by_kind || memcmp(guards.p + i, guard, ANNOUNCED_RULE_BYTES) == 0 ||
-				is_unknown(guard) || is_unknown(guards.p + i)))
+	struct wire_writer w = wire_write(buf, ACCESS_ENCODED_MAX);
+	struct access_rule rule;
+
+	for (size_t at = 0; access_next(&s, &at, &rule);) {
+		wire_put_u8(&w, rule.kind);
+		wire_put_u64(&w, rule.digest);
+	}
+	return span_of(buf, wire_written(&w));
+}
+
+static const struct config_middleware_type *type_of(const struct access_rule *rule)
+{
+	static const struct config_middleware_type none;
+
+	return rule->group ? config_middleware_types[rule->type] : &none;
+}
+
+/* An announcement tells only limits from other rules. */
+static struct access_rule decoded(const uint8_t *bytes)
+{
+	struct wire_reader r = wire_read(span_of(bytes + 1, ANNOUNCED_RULE_BYTES - 1));
+
+	return (struct access_rule){.kind = bytes[0],
+		.rule_class = bytes[0] & ANNOUNCED_RULE_LIMIT ? ACCESS_LIMIT : ACCESS_OTHER_RULE,
+		.digest = wire_u64(&r)};
+}
+
+bool access_next(const struct access_set *s, size_t *at, struct access_rule *ret)
+{
+	const struct access_list *const lists[] = {&s->of_listener, &s->of_route};
+	size_t i = (*at)++;
+
+	if (s->certificate && i-- == 0) {
+		*ret = (struct access_rule){
+			ANNOUNCED_RULE_CLIENT_CERT, ACCESS_OTHER_RULE, 0, s->certificate, NULL};
+		return true;
+	}
+	for (size_t k = 0; k < sizeof(lists) / sizeof(lists[0]); i -= lists[k++]->n) {
+		if (i >= lists[k]->n)
+			continue;
+		*ret = lists[k]->rules ? lists[k]->rules[i]
+				       : decoded(lists[k]->announced + i * ANNOUNCED_RULE_BYTES);
+		if (type_of(ret)->digest_of_users)
+			ret->digest = (ret->digest + type_of(ret)->digest_of_users(
+							     ret->group, &s->users)) |
+				      1;
+		return true;
+	}
+	return false;
+}
+
+/* --- whom rules admit --- */
+
+bool access_has(struct access_set s, enum announced_rule kind)
+{
+	struct access_rule rule;
+
+	for (size_t at = 0; access_next(&s, &at, &rule);)
+		if (rule.kind == kind)
 			return true;
 	return false;
 }
 
-bool protection_has(struct protection p, enum announced_rule kind)
+enum access_answer access_rule_restricts(const struct access_rule *rule)
 {
-	const uint8_t guard[ANNOUNCED_RULE_BYTES] = {(uint8_t)kind};
-
-	return lists(p.of_host, guard, true) || lists(p.of_route, guard, true);
+	return type_of(rule)->restricts ? type_of(rule)->restricts(rule->group) : ACCESS_YES;
 }
 
-static bool is_missing(struct protection have, const uint8_t *guard, enum guards_scope scope)
+enum access_answer access_restricts(struct access_set s, unsigned classes)
 {
-	bool is_limit = guard[0] & ANNOUNCED_RULE_LIMIT;
-	bool by_kind = scope == GUARDS_KINDS || (scope == GUARDS_LIMIT_KINDS && is_limit);
+	enum access_answer most = ACCESS_NO;
+	struct access_rule rule;
 
-	if (scope == GUARDS_ADMISSION ? is_limit || guard[0] == ANNOUNCED_RULE_DENY
-				      : scope == GUARDS_ACCESS && is_limit)
-		return false;
-	return !lists(have.of_host, guard, by_kind) && !lists(have.of_route, guard, by_kind);
+	for (size_t at = 0; access_next(&s, &at, &rule);)
+		if (rule.rule_class & classes && access_rule_restricts(&rule) > most)
+			most = access_rule_restricts(&rule);
+	return most;
 }
 
-int protection_lacks(struct protection have, struct protection want, enum guards_scope scope)
+enum access_answer access_rule_admits(const struct access_rule *rule, const struct addr_prefix *p)
 {
-	const struct span parts[] = {want.of_host, want.of_route};
-	int kind = GUARDS_NONE;
-
-	for (const struct span *p = parts; p < parts + 2; p++)
-		for (size_t i = 0; i < p->n; i += ANNOUNCED_RULE_BYTES)
-			if ((kind == GUARDS_NONE || p->p[i] < kind) &&
-				is_missing(have, p->p + i, scope))
-				kind = p->p[i];
-	return protection_has(have, ANNOUNCED_RULE_REFUSAL) ? GUARDS_NONE : kind;
+	return type_of(rule)->admits ? type_of(rule)->admits(rule->group, p) : ACCESS_YES;
 }
 
-bool protection_admits_few(struct protection p)
+enum access_answer access_admits(struct access_set s, const struct addr_prefix *p)
 {
-	return protection_lacks((struct protection){0}, p, GUARDS_ADMISSION) != GUARDS_NONE;
+	enum access_answer least = ACCESS_YES;
+	struct access_rule rule;
+
+	for (size_t at = 0; access_next(&s, &at, &rule);) {
+		enum access_answer share = access_rule_admits(&rule, p);
+
+		least = share < least ? share : least;
+	}
+	return least;
+}
+
+const struct addr_prefix *access_rule_networks(const struct access_rule *rule, size_t *ret_n)
+{
+	*ret_n = 0;
+	return type_of(rule)->networks ? type_of(rule)->networks(rule->group, ret_n) : NULL;
+}
+
+bool access_admits_few(struct access_set s)
+{
+	return access_lacks((struct access_set){0}, s, ACCESS_SAME_ADMISSION);
+}
+
+bool access_is_restricted(const struct config_route *r)
+{
+	return (r->middleware && r->middleware->protects) || config_route_refuses(r);
 }
 
 const char *access_rule_name(int kind)

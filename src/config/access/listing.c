@@ -29,16 +29,24 @@ struct announced_route route_listing_entry(const struct config_listener *l, size
 		.condition = condition};
 }
 
-static void list_host_guards(
+static struct span encode(
+	const struct route_listing *to, struct access_set rules, uint8_t buf[ACCESS_ENCODED_MAX])
+{
+	if (to->users)
+		rules.users = *to->users;
+	return access_encode(rules, buf);
+}
+
+static void list_host_rules(
 	const struct route_listing *to, const char *pattern, const struct mtls_policy *policy)
 {
-	uint8_t buf[GUARDS_BYTES_MAX];
+	uint8_t buf[ACCESS_ENCODED_MAX];
 
 	to->put(to->arg,
 		&(struct announced_route){.pattern = pattern,
 			.path = "",
 			.flags = ANNOUNCED_HOST_RULES,
-			.rules = guards_of_host(to->listener, policy, to->users, buf)},
+			.rules = encode(to, access_of_host(to->listener, NULL, policy), buf)},
 		NULL);
 }
 
@@ -46,11 +54,11 @@ static void list_route(const struct route_listing *to, size_t route)
 {
 	const struct config_route *r = &to->listener->routes[route];
 	struct announced_route entry = route_listing_entry(to->listener, route);
-	uint8_t buf[GUARDS_BYTES_MAX];
+	uint8_t buf[ACCESS_ENCODED_MAX];
 
 	if (r->star == STAR_LEFT_OUT)
 		return;
-	entry.rules = guards_of_route(r, to->users, buf);
+	entry.rules = encode(to, access_of_route(r), buf);
 	if (r->n_names == 0)
 		to->put(to->arg, &entry, r);
 	for (size_t i = 0; i < r->n_names; i++) {
@@ -65,10 +73,10 @@ void route_listing_run(const struct route_listing *listing)
 	const struct config_listener *l = listing->listener;
 	size_t n_policies = p ? p->n : 0;
 
-	list_host_guards(listing, "", n_policies > 0 ? &p->all[0] : NULL);
+	list_host_rules(listing, "", n_policies > 0 ? &p->all[0] : NULL);
 	for (size_t i = 1; i < n_policies; i++)
 		for (size_t k = 0; k < p->conf[i].n_hosts; k++)
-			list_host_guards(listing, p->conf[i].hosts[k], &p->all[i]);
+			list_host_rules(listing, p->conf[i].hosts[k], &p->all[i]);
 	/* The position decides a tie, so a site follows its entries. */
 	for (size_t i = 0, site = 0; site < l->n_routes; site = i) {
 		while (++i < l->n_routes && l->routes[i].nesting > 0)

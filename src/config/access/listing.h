@@ -2,7 +2,7 @@
 #ifndef CONFIG_ACCESS_LISTING_H
 #define CONFIG_ACCESS_LISTING_H
 
-#include "config/access/access.h"
+#include "config/config.h"
 
 struct certs;
 

@@ -5,32 +5,106 @@
 #include "config/access/rewrites.h"
 #include "config/middleware/type.h"
 
-/* Returns the first group with the same list. The entries of `paths` share their site's, which can be long. */
-static const struct config_middleware *first_with(
-	struct config_index *lists, const struct config_middleware *m, enum announced_rule kind)
-{
-	const void *list = kind == ANNOUNCED_RULE_ALLOW	 ? m->allow
-			   : kind == ANNOUNCED_RULE_DENY ? m->deny
-							 : NULL;
+/* --- the rules --- */
 
-	return list ? (const struct config_middleware *)config_index_add(
-			      lists, (uintptr_t)list, span_str(""), (uintptr_t)m)
-		    : m;
+struct lister {
+	const struct config *config;
+	struct config_index digests; /* by group or list, and type */
+	struct access_rule rules[ACCESS_ENCODED_MAX / ANNOUNCED_RULE_BYTES];
+	size_t n;
+};
+
+/* Many routes can share a group, and the entries of `paths` share their site's lists, which can be long. */
+static uint64_t digest_of(struct lister *to, const struct access_rule *rule)
+{
+	const struct config_middleware_type *t = config_middleware_types[rule->type];
+	const void *list = access_rule_networks(rule, &(size_t){0});
+	uintptr_t scope = (uintptr_t)(list ? list : rule->group);
+	size_t found = config_index_find(&to->digests, scope, span_str(t->key.name));
+	uint64_t *digest;
+
+	if (found != CONFIG_INDEX_NONE)
+		return *(const uint64_t *)found;
+	digest = arena_alloc(to->digests.arena, sizeof(*digest));
+	*digest = (t->digest ? t->digest(to->config, rule->group)
+			     : config_digest_of("%s", t->key.name)) |
+		  1;
+	config_index_add(&to->digests, scope, span_str(t->key.name), (uintptr_t)digest);
+	return *digest;
 }
 
-static void digest_guards(
-	const struct config *c, struct config_middleware *m, struct config_index *lists)
+static void add_groups(struct lister *to, const struct config_middleware *m)
 {
-	for (size_t i = 0; m->is_guard && i < config_n_types; i++) {
-		const struct config_middleware_type *t = config_middleware_types[i];
+	for (size_t k = 0; m && k <= m->n_uses; k++)
+		for (size_t i = 0; i < config_n_types; i++) {
+			const struct config_middleware_type *t = config_middleware_types[i];
+			struct access_rule rule = {
+				(uint8_t)(t->kind |
+					  (t->rule_class == ACCESS_LIMIT ? ANNOUNCED_RULE_LIMIT
+									 : 0)),
+				(uint8_t)t->rule_class, (uint8_t)i, 0,
+				k < m->n_uses ? m->uses[k] : m};
 
-		if (t->guard == GUARD_NONE || !config_middleware_has(m, i))
-			continue;
-		m->digests[i] = first_with(lists, m, t->kind)->digests[i];
-		if (m->digests[i] == 0)
-			m->digests[i] = (t->digest ? t->digest(c, m)
-						   : config_digest_of("%s", t->key.name)) |
-					1;
+			if (!t->rule_class || !config_middleware_has(rule.group, i))
+				continue;
+			rule.digest = digest_of(to, &rule);
+			to->rules[to->n++] = rule;
+		}
+}
+
+/* Listeners and stream routes keep their address lists outside any middleware. */
+#define ADD_LISTS_OF(to, owner)                                                                    \
+	add_lists(to, &(struct config_middleware){.allow = (owner)->allow,                         \
+			      .deny = (owner)->deny,                                               \
+			      .n_allow = (owner)->n_allow,                                         \
+			      .n_deny = (owner)->n_deny,                                           \
+			      .allow_set = (owner)->allow_set,                                     \
+			      .deny_set = (owner)->deny_set})
+
+static void add_lists(struct lister *to, const struct config_middleware *m)
+{
+	if (m->n_allow + m->n_deny > 0)
+		add_groups(to, memcpy(arena_alloc(to->config->arena, sizeof(*m)), m, sizeof(*m)));
+}
+
+static struct access_list take_list(struct lister *from)
+{
+	struct access_rule *rules = arena_array(from->config->arena, from->n, sizeof(*rules));
+	struct access_list list = {from->n, rules, NULL};
+
+	for (; from->n > 0; from->n--)
+		rules[from->n - 1] = from->rules[from->n - 1];
+	return list;
+}
+
+static struct access_list tail_of(struct access_list list, size_t from)
+{
+	return (struct access_list){list.n - from, list.rules + from, NULL};
+}
+
+static void list_rules(
+	struct lister *to, const struct config_listener *l, struct listener_access *access)
+{
+	size_t n_of_connections;
+
+	if (l->rate_limit.count > 0)
+		to->rules[to->n++] =
+			(struct access_rule){ANNOUNCED_RULE_RATE_LIMIT, ACCESS_LIMIT, 0, 1, NULL};
+	ADD_LISTS_OF(to, l);
+	n_of_connections = to->n;
+	add_groups(to, l->middleware);
+	access->all = take_list(to);
+	access->announced = tail_of(access->all, l->rate_limit.count > 0);
+	access->of_requests = tail_of(access->all, n_of_connections);
+	for (size_t i = 0; i < l->n_routes; i++) {
+		struct config_route *r = (struct config_route *)(uintptr_t)&l->routes[i];
+
+		if (config_route_refuses(r) && !config_route_gives_way(r))
+			to->rules[to->n++] = (struct access_rule){
+				ANNOUNCED_RULE_REFUSAL, ACCESS_OTHER_RULE, 0, 1, NULL};
+		ADD_LISTS_OF(to, r);
+		add_groups(to, r->middleware);
+		r->rules = take_list(to);
 	}
 }
 
@@ -116,27 +190,23 @@ void access_prepare(struct config_reader *r, const config_setting_t *root)
 	const config_setting_t *listeners = config_setting_get_member(root, "listeners");
 	struct config *c = r->config;
 	struct config_listener *all = arena_array(c->arena, c->n_listeners, sizeof(*all));
-	struct listener_access *protections =
-		arena_array(c->arena, c->n_listeners, sizeof(*protections));
-	struct config_index lists = {.arena = r->scratch};
+	struct listener_access *access = arena_array(c->arena, c->n_listeners, sizeof(*access));
+	struct lister *lister = arena_alloc(r->scratch, sizeof(*lister));
 
-	for (struct config_middleware *m = c->middleware; m; m = m->next)
-		digest_guards(c, m, &lists);
+	lister->config = c;
+	lister->digests.arena = r->scratch;
 	for (size_t i = 0; i < c->n_listeners; i++) {
-		struct config_listener *l = &all[i];
-
-		*l = c->listeners[i];
-		l->access = &protections[i];
-		l->allow_digest = config_digest_networks(l->allow, l->n_allow);
-		l->deny_digest = config_digest_networks(l->deny, l->n_deny);
+		all[i] = c->listeners[i];
+		all[i].access = &access[i];
+		list_rules(lister, &all[i], &access[i]);
 	}
 	c->listeners = all;
 	prepare_listeners(c, r->scratch, server_sets_new(c, r->scratch));
 	for (size_t i = 0; i < c->n_listeners; i++)
-		if (protections[i].rewrites)
-			protections[i].refused = rewrites_list_refused(r,
+		if (access[i].rewrites)
+			access[i].refused = rewrites_list_refused(r,
 				config_setting_get_member(config_element(listeners, i), "routes"),
-				protections[i].rewrites);
+				access[i].rewrites);
 }
 
 void access_refresh(struct config *c, struct arena *scratch)

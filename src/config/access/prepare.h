@@ -1,4 +1,4 @@
-/* Computes the guard digests and route tables by which nodes compare their protection. */
+/* Lists the rules of all routes and listeners, and builds the tables that the checks search. */
 #ifndef CONFIG_ACCESS_PREPARE_H
 #define CONFIG_ACCESS_PREPARE_H
 
@@ -9,6 +9,8 @@
 
 /* The derived data of one listener. */
 struct listener_access {
+	/* The listener's rules: all, those without its limit of connections, and those of its middleware. */
+	struct access_list all, announced, of_requests;
 	const struct config_index *conditions; /* see config_route_with_condition() */
 	const struct protected_routes *claims; /* of the whole file; NULL without discovery */
 	const struct server_set

@@ -28,15 +28,15 @@ static bool is_exact(const char *pattern)
  * which other routes are meant to replace. */
 bool protected_routes_counts(const struct announced_route *e)
 {
-	struct protection own = {.of_route = e->rules};
+	struct access_set own = access_of_entry(e);
 
 	if (e->flags & ANNOUNCED_HOST_RULES)
-		return e->pattern[0] && protection_has(own, ANNOUNCED_RULE_CLIENT_CERT);
+		return e->pattern[0] && access_has(own, ANNOUNCED_RULE_CLIENT_CERT);
 	if (e->flags & ANNOUNCED_DISCOVERED)
 		return e->pattern[0] && e->flags & ANNOUNCED_BACKEND;
 	if (e->priority < 0 || (e->priority == 0 && !e->pattern[0]))
 		return false;
-	return !protection_has(own, ANNOUNCED_RULE_REFUSAL) || is_exact(e->pattern) || e->path[0] ||
+	return !access_has(own, ANNOUNCED_RULE_REFUSAL) || is_exact(e->pattern) || e->path[0] ||
 	       e->condition || (e->priority > 0 && e->pattern[0]);
 }
 
@@ -114,9 +114,8 @@ static bool is_in_file(const struct protected_request *r, const struct announced
 			for (size_t i = 0; i < found.n; i++)
 				if (strcmp(found.all[i]->pattern, route->pattern) == 0 &&
 					strcmp(found.all[i]->path, route->path) == 0 &&
-					protection_lacks(route_protection(&found, i),
-						(struct protection){.of_route = route->rules},
-						GUARDS_KINDS) == GUARDS_NONE)
+					!access_lacks(route_candidate_rules(&found, i),
+						access_of_entry(route), ACCESS_SAME_KINDS))
 					return true;
 		}
 	return false;
@@ -130,23 +129,23 @@ static bool may_apply(const struct announced_route *r)
 	       (r->pattern[0] && r->flags & (ANNOUNCED_BACKEND | ANNOUNCED_TESTS_CLIENT));
 }
 
-static int lacks_any_admission(const struct search *s, struct protection want)
+static int lacks_any_admission(const struct search *s, struct access_set want)
 {
-	return protection_admits_few(s->request->protection)
-		       ? GUARDS_NONE
-		       : protection_lacks(s->request->protection, want, GUARDS_ADMISSION);
+	return access_admits_few(s->request->rules)
+		       ? ACCESS_NOTHING
+		       : access_first_lacking(s->request->rules, want, ACCESS_SAME_ADMISSION);
 }
 
 /* Listeners with different names have different audiences, so their own guards need not be equal. */
 static int lacks_host_guard(const struct search *s)
 {
-	struct protection want = {.of_host = s->found.host_rules};
+	struct access_set want = access_decode(s->found.host_rules, span_of(NULL, 0));
 
 	if (s->is_same_listener && !s->source->node)
-		return GUARDS_NONE;
+		return ACCESS_NOTHING;
 	if (!s->is_same_listener || s->request->is_lenient)
 		return lacks_any_admission(s, want);
-	return protection_lacks(s->request->protection, want, GUARDS_ACCESS);
+	return access_first_lacking(s->request->rules, want, ACCESS_SAME_RULES);
 }
 
 /* Tests whether a route also protects listeners with other names. A plain listener's refusals and
@@ -184,24 +183,24 @@ static bool needs_limits(const struct search *s, const struct announced_route *r
 static int lacks_route_guard(const struct search *s, size_t i)
 {
 	const struct announced_route *r = s->found.all[i];
-	struct protection want = {.of_route = r->rules};
+	struct access_set want = access_of_entry(r);
 	int kind;
 
 	if (!protected_routes_counts(r) || !(s->is_same_listener || extends_to_others(s, r)) ||
 		(r->condition && (i > 0 || !s->found.is_routed) && !may_apply(r)))
-		return GUARDS_NONE;
+		return ACCESS_NOTHING;
 	if (r->flags & ANNOUNCED_DISCOVERED || s->source->has_kinds_only)
 		return s->is_same_listener || !(r->flags & ANNOUNCED_DISCOVERED)
 			       ? lacks_any_admission(s, want)
-			       : GUARDS_NONE;
-	kind = s->request->is_lenient || (!s->is_same_listener &&
-						 protection_has(want, ANNOUNCED_RULE_REFUSAL))
+			       : ACCESS_NOTHING;
+	kind = s->request->is_lenient ||
+			       (!s->is_same_listener && access_has(want, ANNOUNCED_RULE_REFUSAL))
 		       ? lacks_any_admission(s, want)
-		       : protection_lacks(s->request->protection, want,
-				 needs_limits(s, r) ? GUARDS_ALL : GUARDS_ACCESS);
-	if (kind != GUARDS_NONE && s->source->node && is_in_file(s->request, r))
-		kind = GUARDS_NONE;
-	return kind != GUARDS_NONE ? kind : lacks_host_guard(s);
+		       : access_first_lacking(s->request->rules, want,
+				 needs_limits(s, r) ? ACCESS_SAME_SETTINGS : ACCESS_SAME_RULES);
+	if (kind != ACCESS_NOTHING && s->source->node && is_in_file(s->request, r))
+		kind = ACCESS_NOTHING;
+	return kind != ACCESS_NOTHING ? kind : lacks_host_guard(s);
 }
 
 /* A source's own discovered routes must not hide its configured ones, so it is searched twice. */
@@ -214,17 +213,17 @@ static bool search_source(struct search *s, bool with_discovered, struct protect
 	for (size_t i = 0; i < s->found.n; i++) {
 		const struct announced_route *r = s->found.all[i];
 
-		*ret = (struct protecting_route){s->source, r, GUARDS_NONE};
+		*ret = (struct protecting_route){s->source, r, ACCESS_NOTHING};
 		if (with_discovered == ((r->flags & ANNOUNCED_DISCOVERED) != 0))
 			ret->kind = lacks_route_guard(s, i);
-		if (ret->kind != GUARDS_NONE)
+		if (ret->kind != ACCESS_NOTHING)
 			return true;
 	}
 	if (with_discovered || !s->found.host_entry ||
 		!protected_routes_counts(s->found.host_entry))
 		return false;
 	*ret = (struct protecting_route){s->source, s->found.host_entry, lacks_host_guard(s)};
-	return ret->kind != GUARDS_NONE;
+	return ret->kind != ACCESS_NOTHING;
 }
 
 bool protected_routes_find(const struct protected_routes *c,

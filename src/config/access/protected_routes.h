@@ -5,6 +5,7 @@
 #define CONFIG_ACCESS_PROTECTED_ROUTES_H
 
 #include "config/access/table.h"
+#include "config/route.h"
 
 struct protected_source {
 	const char *node; /* NULL: this node's configuration file */
@@ -35,7 +36,7 @@ struct protected_request {
 	const char *node; /* has the discovered route; its sources are skipped; may be NULL */
 	const struct config_route *route; /* the discovered one; NULL if another node has it */
 	const char *listener;
-	struct protection protection;
+	struct access_set rules;
 	/* The claims of the file on the node with the discovered route. Where the file has a member's
 	 * route too, the file decides. May be NULL. */
 	const struct protected_routes *file;

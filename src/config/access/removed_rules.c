@@ -3,9 +3,9 @@
 #include "config/access/removed_rules.h"
 
 #include "config/access/listing.h"
+#include "config/access/prepare.h"
 #include "config/access/table.h"
 #include "config/reader/index.h"
-#include "config/routing/addr_set.h"
 
 /* Hosts times the paths of wildcard routes can be millions, which would delay the apply for seconds. */
 enum { INHERITED_PATHS_MAX = 50000 };
@@ -82,28 +82,11 @@ static void add_sample(struct comparison *c, const struct announced_route *e)
 		h->paths = p;
 }
 
-static void put_guard(struct wire_writer *w, bool is_set, enum announced_rule kind)
-{
-	if (!is_set)
-		return;
-	wire_put_u8(w, (uint8_t)kind);
-	wire_put_u64(w, 1);
-}
-
-/* Adds the guards that nodes do not announce: those of stream routes, and the limit of new connections. */
 static void add_entry(void *arg, struct announced_route *e, const struct config_route *from)
 {
 	struct comparison *c = arg;
-	uint8_t buf[GUARDS_BYTES_MAX + 2 * ANNOUNCED_RULE_BYTES];
-	struct wire_writer w = wire_write(buf, sizeof(buf));
 	struct announced_route entry = *e;
 
-	wire_put_bytes(&w, e->rules);
-	put_guard(&w, from && from->n_allow > 0, ANNOUNCED_RULE_ALLOW);
-	put_guard(&w, from && from->n_deny > 0, ANNOUNCED_RULE_DENY);
-	put_guard(
-		&w, !from && c->listing->listener->rate_limit.count > 0, ANNOUNCED_RULE_RATE_LIMIT);
-	entry.rules = span_of(buf, wire_written(&w));
 	entry.extra = span_of(&from, sizeof(from));
 	entry.path = e->path ? e->path : "";
 	for (size_t i = 0; from && i < from->n_alpn; i++)
@@ -276,7 +259,7 @@ struct outcome {
 	const struct listed *at;
 	const struct announced_route *entry;
 	const struct config_route *route;
-	struct protection rules;
+	struct access_set rules;
 };
 
 static enum route_test holds(void *arg, const struct announced_route *route)
@@ -301,8 +284,10 @@ static bool follow(const struct listed *l, struct sample s, struct outcome *ret)
 	route_table_find(l->table, &query, &found);
 	if (!found.is_routed)
 		return false;
-	*ret = (struct outcome){
-		l, found.all[0], route_of(found.all[0]), route_protection(&found, 0)};
+	*ret = (struct outcome){l, found.all[0], route_of(found.all[0]),
+		access_of_host(l->listener, route_of(found.all[0]),
+			access_client_policy(l->listener, query.host))};
+	ret->rules.of_listener = l->listener->access->all;
 	return !config_route_is_redirect(ret->route);
 }
 
@@ -322,81 +307,47 @@ static bool have_one_backend(const struct outcome *a, const struct outcome *b)
 	return text_eq(x->name, y->name);
 }
 
-static bool restricts(const struct addr_set *allow, size_t n)
-{
-	return n > 0 && !addr_set_covers(allow, &(struct addr_prefix){.addr.family = AF_INET}) &&
-	       !addr_set_covers(allow, &(struct addr_prefix){.addr.family = AF_INET6});
-}
-
-/* An allow list with 0.0.0.0/0 or ::/0 is no guard. */
-static bool restricts_addresses(const struct outcome *o)
-{
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
-	const struct config_listener *l = o->at->listener;
-
-	for (size_t i = config_middleware_chain(l, o->route, chain); i-- > 0;)
-		if (restricts(chain[i]->allow_set, chain[i]->n_allow))
-			return true;
-	return restricts(l->allow_set, l->n_allow) ||
-	       restricts(o->route->allow_set, o->route->n_allow);
-}
-
-/* Counts the guards with the name of `guard`, so both kinds of authentication are one. Sets *ret_is_kept if one
- * of them has the same settings. */
-static size_t count_like(struct protection p, const uint8_t *guard, bool *ret_is_kept)
-{
-	const struct span parts[] = {p.of_host, p.of_route};
-	size_t n = 0;
-
-	for (const struct span *s = parts; s < parts + 2; s++)
-		for (size_t i = 0; i < s->n; i += ANNOUNCED_RULE_BYTES) {
-			n += text_eq(access_rule_name(s->p[i]), access_rule_name(guard[0]));
-			*ret_is_kept |= memcmp(s->p + i, guard, ANNOUNCED_RULE_BYTES) == 0;
-		}
-	return n;
-}
-
-/* A guard with other settings is no loss, or each new user would raise a question. */
+/* A rule with other settings is no loss, or each new user would raise a question. */
 static bool is_lost(const struct sample *s, const struct outcome *old, const struct outcome *next,
-	const uint8_t *guard)
+	const struct access_rule *rule)
 {
-	bool is_kept = false, ignored = false;
+	struct access_comparison c = {next->rules, old->rules, ACCESS_SAME_NUMBER, 0};
 
 	/* A maintenance page protects nothing, and neither does the response to unknown hosts. */
-	if (guard[0] == ANNOUNCED_RULE_REFUSAL)
-		return old->route->respond.status < 500 && !protection_admits_few(next->rules) &&
+	if (rule->kind == ANNOUNCED_RULE_REFUSAL)
+		return old->route->respond.status < 500 && !access_admits_few(next->rules) &&
 		       (old->entry->path[0] || old->entry->condition ||
 			       (old->entry->pattern[0] &&
 				       text_eq(old->entry->pattern, s->host->pattern)));
-	if (guard[0] == ANNOUNCED_RULE_ALLOW &&
-		(!restricts_addresses(old) || !restricts_addresses(next)))
-		return restricts_addresses(old);
-	return count_like(next->rules, guard, &is_kept) < count_like(old->rules, guard, &ignored) &&
-	       !is_kept;
+	if (rule->kind == ANNOUNCED_RULE_ALLOW &&
+		access_restricts(old->rules, ACCESS_ADDRESS_LIST) == ACCESS_NO)
+		return false;
+	if (rule->kind == ANNOUNCED_RULE_ALLOW &&
+		access_restricts(next->rules, ACCESS_ADDRESS_LIST) == ACCESS_NO)
+		return true;
+	return access_keeps(&c, rule) != ACCESS_YES;
 }
 
 static void compare_guards(struct comparison *c, const struct sample *s, const struct outcome *old,
 	const struct outcome *next)
 {
-	const struct span parts[] = {old->rules.of_host, old->rules.of_route};
 	const char *host = s->host->pattern;
+	struct access_rule rule;
 
 	/* A new host does not inherit the guards of a default route to other servers. */
 	if ((s->host->is_gone || (host[0] && !old->entry->pattern[0] && !old->entry->path[0])) &&
 		!have_one_backend(old, next))
 		return;
-	for (const struct span *p = parts; p < parts + 2; p++)
-		for (size_t i = 0; i < p->n; i += ANNOUNCED_RULE_BYTES) {
-			const char *what;
+	for (size_t at = 0; access_next(&old->rules, &at, &rule);) {
+		const char *what;
 
-			if (!is_lost(s, old, next, p->p + i))
-				continue;
-			what = arena_printf(c->arena, "loses %s", access_rule_name(p->p[i]));
-			if (config_index_find(&c->index, SCOPE_REPORTS,
-				    span_str(sentence(c, next->at, host, "", what))) ==
-				CONFIG_INDEX_NONE)
-				report_once(c, sentence(c, next->at, host, s->shown_path, what));
-		}
+		if (!is_lost(s, old, next, &rule))
+			continue;
+		what = arena_printf(c->arena, "loses %s", access_rule_name(rule.kind));
+		if (config_index_find(&c->index, SCOPE_REPORTS,
+			    span_str(sentence(c, next->at, host, "", what))) == CONFIG_INDEX_NONE)
+			report_once(c, sentence(c, next->at, host, s->shown_path, what));
+	}
 }
 
 static void compare_request(struct comparison *c, const struct listed *n, struct sample s)

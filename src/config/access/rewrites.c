@@ -215,10 +215,8 @@ static const char *added_by(struct arena *arena, const struct config_listener *l
 
 static bool is_guarded(const struct config_route *r)
 {
-	uint8_t buf[GUARDS_BYTES_MAX];
-
 	return !r->closed && (config_route_has_backends(r) || config_route_refuses(r)) &&
-	       guards_of_route(r, NULL, buf).n > 0;
+	       r->rules.n > 0;
 }
 
 const struct config_route *rewrites_find_carrier(
@@ -330,8 +328,7 @@ static bool is_published(const struct rewrites *w, const struct config_route *op
 enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct config_route *open,
 	const struct reach *reach, const struct guarded *g, struct span path)
 {
-	uint8_t own[GUARDS_BYTES_MAX], theirs[GUARDS_BYTES_MAX];
-	struct protection have, want;
+	struct access_set have = access_of_route(open), want = access_of_route(g->route);
 	/* The reach is an estimate, so a request in the guarded path counts even outside it. */
 	bool is_specific = g->path[0]
 				   ? path.n > 0 || overlaps(reach, g->path)
@@ -340,21 +337,16 @@ enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct confi
 	if (open == g->route || (g->is_moved && open == g->carrier) ||
 		!(is_specific || (!g->path[0] && exposes_all(reach, g))))
 		return REWRITE_PASSES;
-	have = (struct protection){.of_route = guards_of_route(open, NULL, own)};
-	want = (struct protection){.of_route = guards_of_route(g->route, NULL, theirs)};
 	/* A route with access control of its own may replace that of a guard for all paths, or of a guard
 	 * that its rewrite aims at. */
 	if ((!is_specific || (g->path[0] && is_within(reach, g->path))) &&
-		(config_route_refuses(g->route)
-				? protection_admits_few(have)
-				: protection_lacks(want, have, GUARDS_ADMISSION) != GUARDS_NONE))
+		(config_route_refuses(g->route) ? access_admits_few(have)
+						: access_lacks(want, have, ACCESS_SAME_ADMISSION)))
 		return REWRITE_PASSES;
-	if (protection_lacks(have, want, GUARDS_ACCESS) != GUARDS_NONE &&
-		!is_published(w, open, reach, g, path))
+	if (access_lacks(have, want, ACCESS_SAME_RULES) && !is_published(w, open, reach, g, path))
 		return REWRITE_REFUSED;
-	return is_specific && protection_lacks(have, want, GUARDS_LIMIT_KINDS) != GUARDS_NONE
-		       ? REWRITE_LIMITED
-		       : REWRITE_PASSES;
+	return is_specific && access_lacks(have, want, ACCESS_SAME_LIMIT_KINDS) ? REWRITE_LIMITED
+										: REWRITE_PASSES;
 }
 
 bool rewrites_share_servers(

@@ -3,8 +3,8 @@
 #ifndef CONFIG_ACCESS_REWRITES_H
 #define CONFIG_ACCESS_REWRITES_H
 
-#include "config/access/access.h"
 #include "config/access/server_sets.h"
+#include "config/middleware/settings.h"
 #include "config/reader/index.h"
 #include "config/reader/reader.h"
 

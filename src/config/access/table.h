@@ -4,6 +4,7 @@
 #ifndef CONFIG_ACCESS_TABLE_H
 #define CONFIG_ACCESS_TABLE_H
 
+#include "base/arena.h"
 #include "config/access/access.h"
 
 struct route_table;
@@ -51,9 +52,9 @@ struct route_candidates {
 void route_table_find(
 	const struct route_table *t, const struct route_query *q, struct route_candidates *ret);
 
-static inline struct protection route_protection(const struct route_candidates *c, size_t i)
+static inline struct access_set route_candidate_rules(const struct route_candidates *c, size_t i)
 {
-	return (struct protection){c->host_rules, c->all[i]->rules};
+	return access_decode(c->host_rules, c->all[i]->rules);
 }
 
 #endif

@@ -148,19 +148,39 @@ static bool sets_header(const struct config_middleware *m, struct span name)
 	return m->auth.user_header && http_field_same(span_str(m->auth.user_header), name);
 }
 
-/* The users can change without a reload, so config/access/access.c adds their digest. */
 static uint64_t digest(const struct config *c, const struct config_middleware *m)
 {
 	(void)c;
 	return config_digest_header("user", m->auth.user_header);
 }
 
+static uint64_t digest_of_users(const struct config_middleware *m, const struct access_users *now)
+{
+	const struct users *users =
+		now->find && m->auth.file ? now->find(now->arg, m->auth.file) : NULL;
+
+	return users_digest(users ? users : m->auth.users);
+}
+
+/* Two files that are equal now can come to differ without a reload. A label cannot name a file. */
+static enum access_answer is_as_strict(
+	const struct config_middleware *have, const struct config_middleware *want)
+{
+	if (users_digest(have->auth.users) != users_digest(want->auth.users))
+		return ACCESS_NO;
+	return text_eq(have->auth.file, want->auth.file) || config_either_is_label(have, want)
+		       ? ACCESS_YES
+		       : ACCESS_NO;
+}
+
 const struct config_middleware_type config_auth_type = {
 	.order = 310,
 	.key = CONFIG_KEY_OWN("auth", config_middleware, auth, read_auth),
-	.guard = GUARD_ACCESS,
+	.rule_class = ACCESS_LOGIN,
 	.kind = ANNOUNCED_RULE_AUTH,
 	.digest = digest,
+	.digest_of_users = digest_of_users,
+	.is_as_strict = is_as_strict,
 	.explain = explain,
 	.sets_header = sets_header,
 };

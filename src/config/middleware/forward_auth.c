@@ -173,12 +173,19 @@ static uint64_t digest(const struct config *c, const struct config_middleware *m
 	return sum + digest_of_service(&c->backends[auth->backend]);
 }
 
+static enum access_answer is_as_strict(
+	const struct config_middleware *have, const struct config_middleware *want)
+{
+	return text_eq(have->forward_auth.url, want->forward_auth.url) ? ACCESS_YES : ACCESS_NO;
+}
+
 const struct config_middleware_type config_forward_auth_type = {
 	.order = 320,
 	.key = CONFIG_KEY_OWN("forward_auth", config_middleware, forward_auth, read_forward_auth),
-	.guard = GUARD_ACCESS,
+	.rule_class = ACCESS_LOGIN,
 	.kind = ANNOUNCED_RULE_FORWARD_AUTH,
 	.digest = digest,
+	.is_as_strict = is_as_strict,
 	.reroutes = true,
 	.explain = explain,
 	.sets_header = sets_header,

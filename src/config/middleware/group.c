@@ -195,8 +195,7 @@ static void read_key(struct config_reader *r, const config_setting_t *s, void *t
 			continue;
 		config_read_key(r, s, &t->key, config_middleware_add_settings(r->arena, m, t));
 		m->has_key[i] = !t->key.can_be_off || config_boolean(s) != 0;
-		m->is_guard |= t->guard != GUARD_NONE && config_middleware_has(m, i);
-		m->protects |= t->guard == GUARD_ACCESS && config_middleware_has(m, i);
+		m->protects |= t->rule_class & ACCESS_ANY_RULE && config_middleware_has(m, i);
 	}
 }
 

@@ -115,13 +115,27 @@ static uint64_t digest_rate_limit(const struct config *c, const struct config_mi
 	return digest_limit(&m->limit);
 }
 
+/* The store does not count, because a site may replace a router in order to set it. */
+static enum access_answer has_same_rate(
+	const struct config_middleware *have, const struct config_middleware *want)
+{
+	const struct config_request_limit *a = &have->limit, *b = &want->limit;
+	bool is_same =
+		a->rate.count * b->rate.per_ms == b->rate.count * a->rate.per_ms &&
+		a->rate.burst == b->rate.burst && a->by == b->by &&
+		config_digest_header("by", a->header) == config_digest_header("by", b->header);
+
+	return is_same ? ACCESS_YES : ACCESS_NO;
+}
+
 const struct config_middleware_type config_rate_limit_type = {
 	.order = 240,
 	.key = CONFIG_KEY_OWN(
 		"rate_limit", config_middleware, limit, read_rate_limit, .can_be_off = true),
-	.guard = GUARD_LIMIT,
+	.rule_class = ACCESS_LIMIT,
 	.kind = ANNOUNCED_RULE_RATE_LIMIT,
 	.digest = digest_rate_limit,
+	.is_as_strict = has_same_rate,
 	.explain = explain_rate_limit,
 	.counted_header = rate_limit_header,
 };
@@ -160,7 +174,7 @@ const struct config_middleware_type config_in_flight_type = {
 	.order = 250,
 	.key = CONFIG_KEY_OWN(
 		"in_flight", config_middleware, in_flight, read_in_flight, .can_be_off = true),
-	.guard = GUARD_LIMIT,
+	.rule_class = ACCESS_LIMIT,
 	.kind = ANNOUNCED_RULE_IN_FLIGHT,
 	.digest = digest_in_flight,
 	.explain = explain_in_flight,
@@ -189,7 +203,7 @@ const struct config_middleware_type config_max_body_type = {
 	.key = CONFIG_KEY_SIZE(
 		"max_body", config_middleware, max_body, 1, INT64_MAX, .can_be_off = true),
 	.is_on = has_max_body,
-	.guard = GUARD_LIMIT,
+	.rule_class = ACCESS_LIMIT,
 	.kind = ANNOUNCED_RULE_MAX_BODY,
 	.digest = digest_max_body,
 	.explain = explain_max_body,

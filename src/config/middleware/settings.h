@@ -99,10 +99,8 @@ struct config_middleware {
 	const struct config_middleware **uses;
 	size_t n_uses;
 	bool protects; /* this group or one that it uses restricts access */
-	bool is_guard; /* this group itself restricts access or limits clients */
 	bool has_key[CONFIG_TYPES_MAX];
-	uint64_t digests[CONFIG_TYPES_MAX]; /* of the settings of each guard; 0: unused */
-	struct config_own_settings *own;    /* of the types with a settings_size */
+	struct config_own_settings *own; /* of the types with a settings_size */
 
 	/* The settings of the types that other code reads too. */
 	const struct addr_prefix *allow, *deny; /* client networks; a client must pass both lists */
@@ -138,7 +136,7 @@ size_t config_middleware_chain(const struct config_listener *l, const struct con
 bool config_middleware_redirects(const struct config_middleware *m, bool has_tls);
 
 /* Tests whether the route exists for its `redirect_regex`: the other requests get 404, or the 418 of
- * Traefik's noop@internal. For status only; as a guard, such a route still refuses. */
+ * Traefik's noop@internal. For status only; as an access rule, such a route still refuses. */
 bool config_route_redirects_by_regex(const struct config_route *route);
 
 /* Tests for Authorization and Cookie, which authentication may replace but must first read. */
@@ -150,9 +148,14 @@ bool config_is_identity_header(const struct config_middleware *m, const char *na
 /* Returns the next of those headers, or NULL. *at starts as 0. */
 const char *config_next_identity_header(const struct config_middleware *m, size_t *at);
 
-static inline bool config_has_login(const struct config_middleware *m)
+/* Returns the enum access_class of each type in the group itself. */
+unsigned config_middleware_classes(const struct config_middleware *m);
+
+/* Tests whether one of two groups comes from a container's labels. */
+static inline bool config_either_is_label(
+	const struct config_middleware *a, const struct config_middleware *b)
 {
-	return m->auth.users || m->forward_auth.url;
+	return (a->name && !a->place.file) || (b->name && !b->place.file);
 }
 
 static inline bool config_rewrites_path(const struct config_rewrite *r)

@@ -35,6 +35,27 @@ bool config_middleware_has_key(const struct config_middleware *m, size_t type)
 	       (config_middleware_has(m, type) || (t->second && t->second->is_on(m)));
 }
 
+unsigned config_middleware_classes(const struct config_middleware *m)
+{
+	unsigned classes = 0;
+
+	for (size_t i = 0; i < config_n_types; i++)
+		classes |= config_middleware_has(m, i) ? config_middleware_types[i]->rule_class : 0;
+	return classes;
+}
+
+const struct config_middleware_type *config_middleware_admission(const struct config_middleware *m)
+{
+	for (size_t i = config_n_types; i-- > 0;) {
+		const struct config_middleware_type *t = config_middleware_types[i];
+
+		if (t->rule_class & ACCESS_ANY_RULE && t->kind != ANNOUNCED_RULE_DENY &&
+			config_middleware_has(m, i))
+			return t;
+	}
+	return NULL;
+}
+
 /* --- identity headers --- */
 
 bool config_is_credential_header(const char *name)

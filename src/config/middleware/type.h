@@ -6,17 +6,8 @@
 
 #include "config/middleware/settings.h"
 #include "config/reader/keys.h"
-#include "hostmatch/announced_route.h"
 
 #include <stdio.h>
-
-/* Whether a client gains something by evading a middleware. An ambiguous request gets 400 if a
- * server could read it as one for a guarded route. */
-enum config_guard {
-	GUARD_NONE,
-	GUARD_LIMIT,  /* limits clients; routes that share the named middleware are equivalent */
-	GUARD_ACCESS, /* restricts access */
-};
 
 /* The destination of --explain and `diagnose`. */
 struct config_explanation {
@@ -32,8 +23,6 @@ struct config_middleware_type {
 	struct config_key key; /* fills the settings; nameless in a `second` type */
 	size_t settings_size; /* of the type's own struct; 0: they are in struct config_middleware */
 	const struct config_middleware_type *second; /* another type that this key configures */
-	enum config_guard guard;
-	enum announced_rule kind; /* optional; names the guard in messages */
 	bool reroutes; /* changes the target or source of a response, so `show routes` lists it */
 
 	/* Tests whether a group uses the type. By default, a flag must be true, a list must have
@@ -41,9 +30,24 @@ struct config_middleware_type {
 	bool (*is_on)(const struct config_middleware *m);
 	/* Prints the type's lines for a group that uses it. Required. */
 	void (*explain)(const struct config_middleware *m, const struct config_explanation *out);
-	/* Guards that have settings. Returns a digest of those that decide which requests pass. Nodes
-	 * of different versions compare digests, so equal settings must keep theirs. */
+
+	/* The rest is for access rules and limits (config/access/access.h), and only the class is required. */
+	enum access_class rule_class;
+	enum announced_rule kind; /* names the rule in messages, also on other nodes */
+	/* Returns a digest of the settings that decide which requests pass. Nodes of different versions
+	 * compare digests, so equal settings must keep theirs. The second adds what changes without a reload. */
 	uint64_t (*digest)(const struct config *c, const struct config_middleware *m);
+	uint64_t (*digest_of_users)(
+		const struct config_middleware *m, const struct access_users *now);
+	/* Tests whether `have` stops every request that `want` stops. By default, the digests must be equal. */
+	enum access_answer (*is_as_strict)(
+		const struct config_middleware *have, const struct config_middleware *want);
+	/* Tests whether the instance keeps out most of the internet. By default, it does. */
+	enum access_answer (*restricts)(const struct config_middleware *m);
+	/* Address lists only. Test whether the clients of a network pass, and return the listed networks. */
+	enum access_answer (*admits)(
+		const struct config_middleware *m, const struct addr_prefix *p);
+	const struct addr_prefix *(*networks)(const struct config_middleware *m, size_t *ret_n);
 	/* Authentication only. Tests whether it sets this request header. */
 	bool (*sets_header)(const struct config_middleware *m, struct span name);
 	/* Limits only. Returns the request header by which clients are counted, or NULL. */
@@ -71,6 +75,9 @@ bool config_middleware_has(const struct config_middleware *m, size_t type);
 
 /* Tests whether a group uses any type that the key of `type` configures. */
 bool config_middleware_has_key(const struct config_middleware *m, size_t type);
+
+/* Returns the group's last type that admits only some requests, so not `deny`, or NULL. */
+const struct config_middleware_type *config_middleware_admission(const struct config_middleware *m);
 
 /* Delays a limit by an identity header until authentication has set that header. Returns the index
  * of the group that `type` in group `at` must wait for, or n, the chain's length, if there is none. */

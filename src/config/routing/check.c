@@ -51,32 +51,6 @@ static void warn_identity(struct config_reader *r, const config_setting_t *s,
 			name);
 }
 
-bool config_route_is_protected(const struct config_route *r)
-{
-	return (r->middleware && r->middleware->protects) || config_route_refuses(r);
-}
-
-static bool includes(const struct config_middleware *own, const struct config_middleware *m)
-{
-	for (size_t i = 0; own && i < own->n_uses; i++)
-		if (own->uses[i] == m)
-			return true;
-	return own == m;
-}
-
-bool config_route_has_extra_guard(const struct config_route *r, const struct config_route *other)
-{
-	const struct config_middleware *own = r->middleware;
-
-	for (size_t i = 0; own && i <= own->n_uses; i++) {
-		const struct config_middleware *m = i < own->n_uses ? own->uses[i] : own;
-
-		if (m->is_guard && !includes(other->middleware, m))
-			return true;
-	}
-	return config_route_refuses(r);
-}
-
 static void check_listener(
 	struct config_reader *r, const config_setting_t *routes, const struct config_listener *l)
 {

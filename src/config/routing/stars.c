@@ -32,7 +32,7 @@ static void remove_star(
 	const char *plain = key && config_without_star(r->scratch, config_setting_get_string(key))
 				    ? config_without_star(r->arena, route->path)
 				    : NULL;
-	bool has_rule = config_route_is_protected(route);
+	bool has_rule = access_is_restricted(route);
 
 	config_warn_other_stars(r, s, plain != NULL);
 	if (!plain)

@@ -76,7 +76,7 @@ static void check_entry(const struct site *s, size_t i)
 			strcmp(entry->path, s->routes[k].path) != 0)
 			report_case(s, entry, k);
 	for (size_t k = config_middleware_chain(s->listener, NULL, chain); k-- > 0;)
-		if (entry->is_public && config_has_login(chain[k]))
+		if (entry->is_public && config_middleware_classes(chain[k]) & ACCESS_LOGIN)
 			config_warning(s->reader, config_member(at, "public"),
 				"does not drop the login of listener %s; move that login to the "
 				"sites",

@@ -42,7 +42,7 @@ static void use_first(const struct site *s, size_t i, const struct config_middle
 
 static bool public_drops(const struct config_middleware_type *t)
 {
-	return t->sets_header || t->kind == ANNOUNCED_RULE_ALLOW ||
+	return t->rule_class == ACCESS_LOGIN || t->kind == ANNOUNCED_RULE_ALLOW ||
 	       t->kind == ANNOUNCED_RULE_CHALLENGE;
 }
 
@@ -57,8 +57,7 @@ static void copy_type(struct arena *arena, struct config_middleware *to,
 	else
 		config_copy_key(&t->key, to, from);
 	to->has_key[type] = from->has_key[type];
-	to->is_guard |= t->guard != GUARD_NONE;
-	to->protects |= t->guard == GUARD_ACCESS;
+	to->protects |= (t->rule_class & ACCESS_ANY_RULE) != 0;
 	to->limit.rate.is_inherited |= t->kind == ANNOUNCED_RULE_RATE_LIMIT;
 	to->in_flight.rate.is_inherited |= t->kind == ANNOUNCED_RULE_IN_FLIGHT;
 	to->challenge.rate.is_inherited |= t->kind == ANNOUNCED_RULE_CHALLENGE;
@@ -189,8 +188,8 @@ static bool adds_guard(const struct config_route *entry)
 	for (size_t i = 0; m && i <= m->n_uses; i++) {
 		const struct config_middleware *group = i < m->n_uses ? m->uses[i] : m;
 
-		if (entry->is_public ? config_has_login(group) || group->n_allow > 0
-				     : group->is_guard)
+		if (entry->is_public ? config_middleware_admission(group) != NULL
+				     : config_middleware_classes(group) != 0)
 			return true;
 	}
 	return config_route_refuses(entry);
@@ -245,7 +244,7 @@ static void keep_guards_above(
 		m = group_of(s->reader, entry);
 		entry->inherits_from_star |= s->routes[at].star != STAR_NONE;
 		for (size_t k = 0; k < config_n_types; k++)
-			if (config_middleware_types[k]->guard == GUARD_ACCESS)
+			if (config_middleware_types[k]->rule_class & ACCESS_ANY_RULE)
 				inherit_type(s, i, m, from, k);
 		for (size_t k = from->n_uses; k-- > 0;)
 			if (from->uses[k]->protects && !uses(m, from->uses[k]))

@@ -328,7 +328,7 @@ bool middleware_borrow_limits(struct http_exchange *x, int route)
 		const struct http_chain_step *step = &from->steps[i];
 		size_t need = sizeof(**last) + step->hooks->state_size, size;
 
-		if (config_middleware_types[step->shared_index]->guard != GUARD_LIMIT ||
+		if (config_middleware_types[step->shared_index]->rule_class != ACCESS_LIMIT ||
 			has_equivalent(x, step))
 			continue;
 		while (*last)

@@ -2,7 +2,7 @@
 
 #include "config/access/prepare.h"
 #include "config/load.h"
-#include "config/routing/addr_set.h"
+#include "config/middleware/type.h"
 #include "config/routing/offload.h"
 #include "explain/access/internal.h"
 
@@ -10,14 +10,8 @@
 
 static void check_status_page(struct audit *s, struct route_ref w)
 {
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
-
-	if (!config_route_is_status_page(w.route) || audit_has_login(w))
-		return;
-	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;)
-		if (audit_restricts(chain[i]->allow_set))
-			return;
-	if (audit_reach(s, w, &sample_stranger) &&
+	if (config_route_is_status_page(w.route) && !audit_stops_strangers(w) &&
+		audit_reach(s, w, &sample_stranger) &&
 		!audit_listener_is_closed(w.listener, s->sample->host))
 		audit_add_sample(s, w, audit_has_paths(w),
 			"shows the status page to everyone; add auth or allow, or set public = "
@@ -44,15 +38,15 @@ static void check_unused(struct audit *s)
 		if (!m->name)
 			mark_used(&used, m);
 	for (const struct config_middleware *m = c->middleware; m && m->name; m = m->next)
-		if (m->place.file && (config_has_login(m) || m->n_allow > 0) &&
+		if (m->place.file && config_middleware_admission(m) &&
 			config_index_find(&used, (uintptr_t)m, span_str("")) == CONFIG_INDEX_NONE)
 			audit_add(s, FINDING_UNPROTECTED, m->place, NULL,
 				arena_printf(s->scratch,
 					"no request meets the %s of middleware \"%s\", because "
 					"nothing uses it on this node; add middleware = [\"%s\"] "
 					"to a site%s",
-					config_has_login(m) ? "login" : "allow list", m->name,
-					m->name,
+					audit_rule_name(config_middleware_admission(m)->kind),
+					m->name, m->name,
 					has_containers ? arena_printf(s->scratch,
 								 ", or %s@file to a container's "
 								 "middlewares label",
@@ -64,17 +58,20 @@ static void check_unused(struct audit *s)
 
 /* Finds an address of a trusted proxy that the list allows. */
 static const struct addr *allowed_proxy(
-	const struct config_listener *l, const struct config_middleware *m)
+	const struct config_listener *l, const struct access_rule *list)
 {
+	size_t n;
+	const struct addr_prefix *allowed = access_rule_networks(list, &n);
+
 	for (const struct addr_prefix *p = l->trusted_proxies;
 		p < l->trusted_proxies + l->n_trusted_proxies; p++) {
 		/* A PROXY header supplies the visitor's address. */
-		if (!addr_set_overlaps(m->allow_set, p) ||
+		if (access_rule_admits(list, p) == ACCESS_NO ||
 			addr_in_any(&p->addr, l->accept_proxy, l->n_accept_proxy))
 			continue;
-		for (size_t i = 0; i < m->n_allow; i++)
-			if (addr_in_prefix(&m->allow[i].addr, p))
-				return &m->allow[i].addr;
+		for (size_t i = 0; i < n; i++)
+			if (addr_in_prefix(&allowed[i].addr, p))
+				return &allowed[i].addr;
 		return &p->addr;
 	}
 	return NULL;
@@ -102,22 +99,26 @@ static const char *proxy_mark_advice(struct route_ref w, bool is_up_to_site)
 /* Checks the route's lists against the proxies that connect to `entrance`. */
 static void check_lists(struct audit *s, struct route_ref w, const struct config_listener *entrance)
 {
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
+	struct access_set rules = audit_rules(w);
 	struct route_ref site = {w.listener, config_route_site(w.route)};
 	bool is_error = audit_has_paths(w);
+	struct access_rule list;
 
-	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;) {
-		size_t scope = (uintptr_t)chain[i]->allow + is_error; /* a warning hides no error */
+	for (size_t at = 0; access_next(&rules, &at, &list);) {
+		/* A warning hides no error. */
+		size_t scope = (uintptr_t)access_rule_networks(&list, &(size_t){0}) + is_error;
 		struct span key = span_str(entrance->name);
 		/* An entry's mark alone is not enough: it may only drop the site's login. */
-		bool is_up_to_site = w.route->is_public || audit_has_allow(site, chain[i]);
+		bool is_up_to_site =
+			w.route->is_public || audit_includes(site, &list) == ACCESS_YES;
 		const struct addr *proxy;
 
-		if (!audit_restricts(chain[i]->allow_set) ||
+		if (list.rule_class != ACCESS_ADDRESS_LIST ||
+			access_rule_restricts(&list) == ACCESS_NO ||
 			(site.route->is_public && is_up_to_site) ||
 			config_index_find(&s->reported, scope, key) != CONFIG_INDEX_NONE)
 			continue;
-		proxy = allowed_proxy(entrance, chain[i]);
+		proxy = allowed_proxy(entrance, &list);
 		if (!proxy || !audit_reach(s, w, proxy) ||
 			(entrance != w.listener && !is_offloaded(s, entrance)))
 			continue;
@@ -144,7 +145,7 @@ static bool favors(struct audit *s, struct route_ref w, const struct addr *proxy
 		!audit_has_content(open.route) || !audit_admits(open, proxy))
 		return false;
 	return !restricted.route || !audit_has_content(restricted.route) ||
-	       audit_evaded(restricted, open, proxy) != EVADED_NOTHING;
+	       audit_evaded(restricted, open, proxy) != ACCESS_NOTHING;
 }
 
 /* Checks the route's condition in the same way. Its own `public` is meant only for the clients that match. */

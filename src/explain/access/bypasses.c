@@ -86,7 +86,7 @@ static bool lists_hosts_of(const struct config_route *r, const struct config_rou
 	return other->n_names > 0 || r->n_names == 0;
 }
 
-static const char *fix_of(const struct pair *p, enum detour detour, enum evaded evaded)
+static const char *fix_of(const struct pair *p, enum detour detour, int evaded)
 {
 	const struct config_route *restricted = p->restricted.route, *open = p->open.route;
 	bool is_narrower = strlen(open->path) < strlen(restricted->path);
@@ -99,7 +99,7 @@ static const char *fix_of(const struct pair *p, enum detour detour, enum evaded 
 					 s->sample->target);
 	if (detour == DETOUR_LISTENER)
 		return "add the same access rule on this listener";
-	if (evaded == EVADED_BLOCK && detour == DETOUR_NONE)
+	if (evaded == ANNOUNCED_RULE_REFUSAL && detour == DETOUR_NONE)
 		return arena_printf(
 			s->scratch, "set priority = %d on that block", open->priority + 1);
 	if (is_same_site(p) && restricted->nesting && is_narrower)
@@ -117,12 +117,8 @@ static const char *fix_of(const struct pair *p, enum detour detour, enum evaded 
 	return "repeat that access rule here";
 }
 
-static void report(const struct pair *p, enum detour detour, enum evaded evaded)
+static void report(const struct pair *p, enum detour detour, int evaded)
 {
-	static const char *const names[] = {[EVADED_BLOCK] = "block",
-		[EVADED_LOGIN] = "login",
-		[EVADED_ALLOW] = "allow list",
-		[EVADED_DENY] = "deny list"};
 	struct audit *s = p->audit;
 
 	if (audit_is_router(p->open))
@@ -131,16 +127,16 @@ static void report(const struct pair *p, enum detour detour, enum evaded evaded)
 				"gets past this %s through a router of container %s; add that host "
 				"to this site, or give it a site with public = true if this is "
 				"intended",
-				names[evaded], audit_container(p->open.route)));
+				audit_rule_name(evaded), audit_container(p->open.route)));
 	if (audit_is_router(p->restricted))
 		return audit_add_sample(s, p->open, false,
 			arena_printf(s->scratch,
 				"gets past the %s in the labels of container %s; repeat that "
 				"access rule for this path%s",
-				names[evaded], audit_container(p->restricted.route),
+				audit_rule_name(evaded), audit_container(p->restricted.route),
 				audit_mark_advice(p->open)));
 	audit_add_sample(s, p->open, leads_into_paths(p, detour),
-		arena_printf(s->scratch, "gets past the %s at %s%s; %s%s", names[evaded],
+		arena_printf(s->scratch, "gets past the %s at %s%s; %s%s", audit_rule_name(evaded),
 			audit_line(s, p->restricted.route, p->open.route),
 			detour == DETOUR_NONE ? "" : " to the same servers",
 			fix_of(p, detour, evaded), audit_mark_advice(p->open)));
@@ -187,9 +183,9 @@ static bool is_refused_after_rewrite(struct audit *s, struct route_ref w)
 /* Reports the current request, which takes the open route, if it gets past the guard. */
 static bool gets_through(const struct pair *p, enum detour detour)
 {
-	enum evaded evaded = audit_evaded(p->restricted, p->open, &p->audit->sample->client);
+	int evaded = audit_evaded(p->restricted, p->open, &p->audit->sample->client);
 
-	if (evaded == EVADED_NOTHING || is_refused_after_rewrite(p->audit, p->open))
+	if (evaded == ACCESS_NOTHING || is_refused_after_rewrite(p->audit, p->open))
 		return false;
 	if (p->audit->sample->sees_containers &&
 		audit_labels_intend(p->audit, p->restricted, p->open, p->host))

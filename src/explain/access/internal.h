@@ -86,23 +86,22 @@ bool audit_reach(struct audit *s, struct route_ref w, const struct addr *client)
 
 /* --- clients.c --- */
 
-enum evaded { EVADED_NOTHING, EVADED_BLOCK, EVADED_LOGIN, EVADED_ALLOW, EVADED_DENY };
+static inline struct access_set audit_rules(struct route_ref w)
+{
+	return access_of_request(w.listener, w.route);
+}
+
+/* Tests for a login, an allow list or another rule that keeps strangers out. */
+static inline bool audit_stops_strangers(struct route_ref w)
+{
+	return access_restricts(audit_rules(w), ACCESS_ANY_RULE) != ACCESS_NO;
+}
 
 bool audit_is_restricted(struct route_ref w);
-bool audit_has_login(struct route_ref w);
-bool audit_has_allow_list(struct route_ref w); /* one that keeps strangers out */
 bool audit_admits(struct route_ref w, const struct addr *client);
 
-/* Tests whether an allow list leaves out most of the internet. */
-bool audit_restricts(const struct addr_set *allow);
-
-/* Tests whether the route has the allow list of `m`. */
-bool audit_has_allow(struct route_ref w, const struct config_middleware *m);
-
-/* Tests whether the route's address lists together refuse every client that one list refuses. That list is
- * `allow` or `deny`, and the other is NULL. */
-bool audit_is_as_strict(struct audit *s, struct route_ref w, const struct addr_set *allow,
-	const struct addr_set *deny);
+/* Tests whether the route has the same login as `rule`, or the very same list. */
+enum access_answer audit_includes(struct route_ref w, const struct access_rule *rule);
 
 /* Finds an address that the route admits, if possible sample_stranger. */
 bool audit_find_client(struct route_ref w, struct addr *ret);
@@ -110,14 +109,16 @@ bool audit_find_client(struct route_ref w, struct addr *ret);
 /* Tests whether a listener keeps strangers from a host, whatever the route. */
 bool audit_listener_is_closed(const struct config_listener *l, const char *host);
 
-/* Returns what a client would meet on `restricted`, but gets past on `open`. */
-enum evaded audit_evaded(
-	struct route_ref restricted, struct route_ref open, const struct addr *client);
+/* Returns the kind of a rule that a client would meet on `restricted`, but gets past on `open`, or ACCESS_NOTHING. */
+int audit_evaded(struct route_ref restricted, struct route_ref open, const struct addr *client);
 
 /* Finds a client for which that is something. */
 bool audit_find_evader(struct route_ref restricted, struct route_ref open, struct addr *ret);
 
-enum { CLIENTS_MAX = 64 };
+/* Returns words such as "allow list". */
+const char *audit_rule_name(int kind);
+
+enum { CLIENTS_MAX = 160 };
 
 /* Sample addresses: the first and the last of each network, as far as they fit. */
 struct clients {
@@ -126,6 +127,10 @@ struct clients {
 };
 
 void audit_clients_of_networks(struct clients *to, const struct addr_prefix *all, size_t n);
+
+/* Samples the first networks of each list of one kind. */
+void audit_clients_of_lists(
+	struct clients *to, struct route_ref w, enum announced_rule kind, size_t most);
 
 /* Samples the networks that a condition tests. `c` may be NULL. */
 void audit_clients_of_condition(struct clients *to, const struct config_condition *c);
@@ -169,8 +174,8 @@ void audit_leave_out(struct audit *s, struct route_ref open, bool is_error, cons
 bool audit_inherits_admission(struct route_ref w);
 
 /* Tests whether leaving out `open` protects anything, now that s->sample gets past the guard through it. */
-bool audit_leaving_out_helps(const struct audit *s, struct route_ref restricted,
-	struct route_ref open, enum evaded evaded);
+bool audit_leaving_out_helps(
+	const struct audit *s, struct route_ref restricted, struct route_ref open, int evaded);
 
 /* --- folders.c --- */
 

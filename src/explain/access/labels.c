@@ -66,7 +66,7 @@ bool audit_labels_intend(
 	if (audit_is_router(restricted) && audit_labels_serve(s, open.listener, restricted.route) &&
 		!is_redirected(v, (struct route_ref){open.listener, router}) &&
 		audit_evaded(restricted, (struct route_ref){open.listener, router}, &v->client) !=
-			EVADED_NOTHING)
+			ACCESS_NOTHING)
 		return true;
 
 	/* See what the same request meets on the guard's host and listener. */
@@ -79,7 +79,7 @@ bool audit_labels_intend(
 		return router && router != restricted.route;
 	return !router || taken != restricted.route || is_redirected(v, open) ||
 	       audit_evaded((struct route_ref){restricted.listener, router}, open, &v->client) !=
-		       EVADED_NOTHING;
+		       ACCESS_NOTHING;
 }
 
 /* --- pairs --- */

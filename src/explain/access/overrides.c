@@ -1,62 +1,9 @@
 /* Compares a container's router with a route of the file that takes its requests. */
 #include "explain/access/internal.h"
 
-#include "config/access/access.h"
 #include "config/discovery.h"
-#include "config/middleware/type.h"
-#include "config/users.h"
 
 /* --- middleware --- */
-
-static bool have_same_rate(
-	const struct config_request_limit *a, const struct config_request_limit *b)
-{
-	return a->rate.count * b->rate.per_ms == b->rate.count * a->rate.per_ms &&
-	       a->rate.burst == b->rate.burst && a->by == b->by &&
-	       config_digest_header("by", a->header) == config_digest_header("by", b->header);
-}
-
-/* Three digests include settings for whose sake a site replaces a router, such as `store`. */
-static bool is_same(
-	const struct config_middleware *a, const struct config_middleware *b, size_t type)
-{
-	switch (config_middleware_types[type]->kind) {
-	case ANNOUNCED_RULE_AUTH:
-		return users_digest(a->auth.users) == users_digest(b->auth.users);
-	case ANNOUNCED_RULE_FORWARD_AUTH:
-		return text_eq(a->forward_auth.url, b->forward_auth.url);
-	case ANNOUNCED_RULE_RATE_LIMIT:
-		return have_same_rate(&a->limit, &b->limit);
-	default:
-		return a->digests[type] == b->digests[type];
-	}
-}
-
-static bool repeats(struct route_ref site, const struct config_middleware *m, size_t type)
-{
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
-
-	for (size_t i = config_middleware_chain(site.listener, site.route, chain); i-- > 0;)
-		if (chain[i]->digests[type] && is_same(chain[i], m, type))
-			return true;
-	return false;
-}
-
-/* An address list need not be repeated if the site admits nobody whom it refuses. */
-static bool keeps(
-	struct audit *s, struct route_ref site, const struct config_middleware *m, size_t type)
-{
-	if (repeats(site, m, type))
-		return true;
-	switch (config_middleware_types[type]->kind) {
-	case ANNOUNCED_RULE_ALLOW:
-		return audit_is_as_strict(s, site, m->allow_set, NULL);
-	case ANNOUNCED_RULE_DENY:
-		return audit_is_as_strict(s, site, NULL, m->deny_set);
-	default:
-		return false;
-	}
-}
 
 /* Returns the name that the labels use. Discovery appends a hash of the settings, which include secrets. */
 static const char *label_of(struct audit *s, const struct config_middleware *m)
@@ -73,24 +20,23 @@ static const char *label_of(struct audit *s, const struct config_middleware *m)
 static const char *ignored_middleware(
 	struct audit *s, struct route_ref router, struct route_ref site)
 {
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
-	size_t n = config_middleware_chain(router.listener, router.route, chain);
+	struct access_comparison c = {audit_rules(site), audit_rules(router), ACCESS_AS_STRICT, 0};
+	struct access_rule rule;
 	const char *list = "";
 
-	for (size_t i = 0; i < n; i++)
-		for (size_t type = 0; type < config_n_types; type++)
-			if (chain[i]->digests[type] && !keeps(s, site, chain[i], type))
-				list = arena_printf(s->scratch, "%s, middleware \"%s\" (%s)", list,
-					label_of(s, chain[i]),
-					access_rule_name(config_middleware_types[type]->kind));
+	for (size_t at = 0; access_next(&c.want, &at, &rule);)
+		if (rule.group && access_keeps(&c, &rule) != ACCESS_YES)
+			list = arena_printf(s->scratch, "%s, middleware \"%s\" (%s)", list,
+				label_of(s, rule.group), access_rule_name(rule.kind));
+	audit_spend(s, c.steps * WORK_LOOK);
 	return list;
 }
 
 /* Middleware that did not load cannot be compared, so any login or allow list stands in for it. */
 static bool drops_unknown_guard(struct route_ref router, struct route_ref site)
 {
-	return router.route->closed_by == CLOSED_BY_MIDDLEWARE && !audit_has_login(site) &&
-	       !audit_has_allow_list(site) && !config_route_site(site.route)->is_public;
+	return router.route->closed_by == CLOSED_BY_MIDDLEWARE && !audit_stops_strangers(site) &&
+	       !config_route_site(site.route)->is_public;
 }
 
 /* --- requests --- */
@@ -129,7 +75,6 @@ static bool is_for_router(struct audit *s, struct route_ref router, const struct
 static bool evades_client_rule(
 	struct audit *s, struct route_ref router, struct route_ref site, struct sample_plan plan)
 {
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
 	struct clients clients = {{sample_stranger}, 1};
 	struct audit_sample *v = s->sample;
 
@@ -137,8 +82,7 @@ static bool evades_client_rule(
 	if (clients.n == 1)
 		return false;
 	audit_clients_of_condition(&clients, site.route->match);
-	for (size_t i = config_middleware_chain(site.listener, site.route, chain); i-- > 0;)
-		audit_clients_of_networks(&clients, chain[i]->allow, chain[i]->n_allow);
+	audit_clients_of_lists(&clients, site, ANNOUNCED_RULE_ALLOW, CLIENTS_MAX);
 	for (unsigned n = 0; audit_spend(s, WORK_TRY) && sample_make(v, &plan, n); n++) {
 		if (!is_for_router(s, router, &clients))
 			continue;

@@ -35,7 +35,7 @@ static const struct config_route *next_route(const struct audit *s, const struct
 
 bool audit_inherits_admission(struct route_ref w)
 {
-	return w.route->nesting > 0 && (audit_has_login(w) || audit_has_allow_list(w));
+	return w.route->nesting > 0 && audit_stops_strangers(w);
 }
 
 /* Tests whether `next`, which is the site of `entry` or another of its entries, matches all of its requests. */
@@ -52,19 +52,19 @@ static bool site_evades_too(const struct audit *s, struct route_ref restricted,
 	struct route_ref open, struct route_ref next)
 {
 	if (!next.route || !encloses(next.route, open.route) ||
-		audit_evaded(restricted, next, &s->sample->client) == EVADED_NOTHING)
+		audit_evaded(restricted, next, &s->sample->client) == ACCESS_NOTHING)
 		return false;
 	return !audit_share_servers(s, restricted.route, open.route) ||
 	       (audit_share_servers(s, next.route, open.route) && !audit_reach_of(open) &&
 		       !audit_reach_of(next));
 }
 
-bool audit_leaving_out_helps(const struct audit *s, struct route_ref restricted,
-	struct route_ref open, enum evaded evaded)
+bool audit_leaving_out_helps(
+	const struct audit *s, struct route_ref restricted, struct route_ref open, int evaded)
 {
 	struct route_ref next = {open.listener, next_route(s, open.listener)};
 
-	if (evaded == EVADED_BLOCK || audit_inherits_admission(open))
+	if (evaded == ANNOUNCED_RULE_REFUSAL || audit_inherits_admission(open))
 		return next.route == restricted.route;
 	return !site_evades_too(s, restricted, open, next);
 }

@@ -1,9 +1,7 @@
 #include "runtime/access/folder.h"
 
-#include "config/access/access.h"
 #include "config/access/prepare.h"
 #include "config/access/rewrites.h"
-#include "config/routing/check.h"
 #include "config/routing/condition.h"
 #include "files/protocol.h"
 #include "runtime/route.h"
@@ -14,18 +12,11 @@ enum { URL_SIZE = 2 * FILES_PATH_SIZE };
 
 static bool lacks_rule_of(const struct config_route *own, const struct config_route *other)
 {
-	uint8_t ours[GUARDS_BYTES_MAX], theirs[GUARDS_BYTES_MAX];
-	struct protection have = {0}, want = {0};
-
 	/* The second is a redirect or a page for the clients that must stay out. */
 	if (config_route_refuses(other) || (!config_route_has_backends(other) && other->match &&
 						   condition_tests_client(other->match)))
 		return true;
-	if (!config_route_is_protected(other))
-		return false;
-	have.of_route = guards_of_route(own, NULL, ours);
-	want.of_route = guards_of_route(other, NULL, theirs);
-	return protection_lacks(have, want, GUARDS_ACCESS) != GUARDS_NONE;
+	return access_lacks(access_of_route(own), access_of_route(other), ACCESS_SAME_RULES);
 }
 
 /* Tests whether `inner` has the directory that `outer` has under the same URL. */

@@ -45,36 +45,25 @@ enum route_test member_rules_test(void *probe, const struct announced_route *ent
 }
 
 /* Uses the policy as configured. Its mode cannot change with the files. */
-static const struct mtls_policy *policy_of(const struct own_request *own)
+static struct access_set rules_of(const struct own_request *own)
 {
-	const struct config_tls *tls = own->listener->tls;
+	struct access_set rules = access_of_host(
+		own->listener, own->route, access_client_policy(own->listener, own->in->host));
 
-	return tls && tls->certs ? mtls_policy_for(certs_policies(tls->certs), own->in->host)
-				 : NULL;
-}
-
-enum { PROTECTION_BYTES_MAX = 2 * GUARDS_BYTES_MAX };
-
-/* Returns the guards of the request's host, followed by those of its route. */
-static struct span protection_of(const struct own_request *own, uint8_t buf[PROTECTION_BYTES_MAX])
-{
-	struct access_users users = access_current_users(own->snapshot);
-	size_t n = guards_of_host(own->listener, policy_of(own), &users, buf).n;
-
-	return span_of(buf, n + (own->route ? guards_of_route(own->route, &users, buf + n).n : 0));
+	rules.users = access_current_users(own->snapshot);
+	return rules;
 }
 
 bool member_rules_are_kept(const struct route_candidates *theirs, const struct own_request *own)
 {
-	uint8_t buf[PROTECTION_BYTES_MAX];
-	struct protection want = {.of_route = protection_of(own, buf)};
+	struct access_set want = rules_of(own);
 
 	for (size_t i = 0; i < theirs->n; i++) {
-		struct protection have = route_protection(theirs, i);
+		struct access_set have = route_candidate_rules(theirs, i);
 
-		if (protection_lacks(have, want, GUARDS_ALL) != GUARDS_NONE ||
-			protection_has(have, ANNOUNCED_RULE_CLIENT_CERT) ||
-			protection_has(want, ANNOUNCED_RULE_CLIENT_CERT))
+		if (access_lacks(have, want, ACCESS_SAME_SETTINGS) ||
+			access_has(have, ANNOUNCED_RULE_CLIENT_CERT) ||
+			access_has(want, ANNOUNCED_RULE_CLIENT_CERT))
 			return false;
 	}
 	return theirs->is_complete;
@@ -82,11 +71,10 @@ bool member_rules_are_kept(const struct route_candidates *theirs, const struct o
 
 bool member_rules_are_exceeded(const struct route_candidates *theirs, const struct own_request *own)
 {
-	uint8_t buf[PROTECTION_BYTES_MAX];
-	struct protection have = {.of_route = protection_of(own, buf)};
+	struct access_set have = rules_of(own);
 
 	for (size_t i = 0; i < theirs->n; i++)
-		if (protection_lacks(have, route_protection(theirs, i), GUARDS_ALL) != GUARDS_NONE)
+		if (access_lacks(have, route_candidate_rules(theirs, i), ACCESS_SAME_SETTINGS))
 			return true;
 	return false;
 }
@@ -103,25 +91,25 @@ enum route_test member_rules_has_condition(void *condition, const struct announc
  * refuses the rewritten requests itself. `rewriting` is the protection of its rewriting route. */
 static bool lacks_guards_of(struct announced_route route, struct span host,
 	const struct route_table *ours, const struct route_table *theirs,
-	struct protection rewriting)
+	struct access_set rewriting)
 {
 	char path[ANNOUNCED_PATH_MAX + 3];
 	struct route_query query = {
 		.host = host, .test = member_rules_has_condition, .arg = &route.condition};
 	struct route_candidates found;
-	struct protection want;
+	struct access_set want;
 
 	/* The suffix avoids exact routes and longer prefixes. */
 	snprintf(path, sizeof(path), "%s%s", route.path,
 		route.flags & ANNOUNCED_EXACT ? "" : "/\x7f");
 	query.path = span_str(path[0] ? path : "/");
 	route_table_find(ours, &query, &found);
-	want = (struct protection){.of_route = found.n > 0 ? found.all[0]->rules : route.rules};
-	if (protection_lacks(rewriting, want, GUARDS_LIMIT_KINDS) == GUARDS_NONE)
+	want = access_of_entry(found.n > 0 ? found.all[0] : &route);
+	if (!access_lacks(rewriting, want, ACCESS_SAME_LIMIT_KINDS))
 		return false;
 	route_table_find(theirs, &query, &found);
-	return found.n == 0 || protection_lacks(route_protection(&found, 0), want,
-				       GUARDS_LIMIT_KINDS) != GUARDS_NONE;
+	return found.n == 0 ||
+	       access_lacks(route_candidate_rules(&found, 0), want, ACCESS_SAME_LIMIT_KINDS);
 }
 
 /* An error response for all remaining paths is a default, and no guard. */
@@ -133,7 +121,7 @@ static bool may_guard(const struct config_route *r)
 }
 
 static bool lacks_guards_of_host(const struct own_request *own, const struct route_table *ours,
-	const struct route_table *theirs, struct protection rewriting)
+	const struct route_table *theirs, struct access_set rewriting)
 {
 	const struct config_listener *l = own->listener;
 
@@ -156,7 +144,7 @@ bool member_rules_rewrite_may_evade(const struct route_table *ours,
 {
 	for (size_t i = 0; i < found->n; i++)
 		if (found->all[i]->flags & ANNOUNCED_REWRITES &&
-			lacks_guards_of_host(own, ours, theirs, route_protection(found, i)))
+			lacks_guards_of_host(own, ours, theirs, route_candidate_rules(found, i)))
 			return true;
 	return false;
 }

@@ -3,6 +3,7 @@
 #define RUNTIME_ACCESS_MEMBERS_H
 
 #include "config/access/table.h"
+#include "config/config.h"
 #include "runtime/match.h"
 
 /* A request as this node has routed it. */

@@ -1,6 +1,7 @@
 #include "runtime/access/protected_routes.h"
 
 #include "config/access/prepare.h"
+#include "config/middleware/settings.h"
 #include "runtime/access/members.h"
 #include "runtime/snapshot.h"
 
@@ -56,8 +57,6 @@ static bool find_in(const struct protected_routes *claims, const struct subject 
 	const struct snapshot *v, struct protecting_route *ret)
 {
 	const struct config_listener *l = s->listener;
-	uint8_t of_host[GUARDS_BYTES_MAX], of_route[GUARDS_BYTES_MAX];
-	struct access_users users = access_current_users(v);
 	struct protected_request request = {.query = s->query,
 		.route = s->route,
 		.listener = l->name,
@@ -67,9 +66,8 @@ static bool find_in(const struct protected_routes *claims, const struct subject 
 	if (!protected_routes_cover(claims, s->query.host))
 		return false;
 	request.node = v ? v->config->node : NULL;
-	request.protection = (struct protection){
-		guards_of_host(l, policy_of(l, v, s->query.host), &users, of_host),
-		guards_of_route(s->route, &users, of_route)};
+	request.rules = access_of_host(l, s->route, policy_of(l, v, s->query.host));
+	request.rules.users = access_current_users(v);
 	return protected_routes_find(claims, &request, ret);
 }
 

@@ -5,27 +5,23 @@
 #include "runtime/access/members.h"
 #include "runtime/route.h"
 
-static bool admits_few(struct span guards)
+/* A refusal comes first in a route's list. */
+struct span stand_in_without_refusal(struct span rules)
 {
-	return protection_admits_few((struct protection){.of_route = guards});
+	if (rules.n == 0 || rules.p[0] != ANNOUNCED_RULE_REFUSAL)
+		return rules;
+	return span_of(rules.p + ANNOUNCED_RULE_BYTES, rules.n - ANNOUNCED_RULE_BYTES);
 }
 
-/* guards_of_route() puts a refusal first. */
-struct span stand_in_without_refusal(struct span guards)
+bool stand_in_lacks_rule(struct access_set have, struct access_set want, bool is_successor)
 {
-	if (guards.n == 0 || guards.p[0] != ANNOUNCED_RULE_REFUSAL)
-		return guards;
-	return span_of(guards.p + ANNOUNCED_RULE_BYTES, guards.n - ANNOUNCED_RULE_BYTES);
-}
+	int kind = access_first_lacking((struct access_set){0}, want, ACCESS_SAME_ADMISSION);
 
-bool stand_in_lacks_rule(struct span have, struct span want, bool is_successor)
-{
-	struct protection wanted = {.of_route = want};
-
+	/* The absent container's own 503 is no rule, and all other kinds come before it. */
 	if (is_successor)
-		return admits_few(stand_in_without_refusal(want)) && !admits_few(have);
-	return protection_lacks((struct protection){.of_route = have}, wanted, GUARDS_ACCESS) !=
-	       GUARDS_NONE;
+		return kind != ACCESS_NOTHING && kind != ANNOUNCED_RULE_REFUSAL &&
+		       !access_admits_few(have);
+	return access_lacks(have, want, ACCESS_SAME_RULES);
 }
 
 static bool select_alike(const struct config_route *a, const struct config_route *b)
@@ -44,13 +40,11 @@ bool stand_in_is_successor(const struct config_listener *l, const struct config_
 bool stand_in_is_barred(const struct config_listener *l, const struct config_route *stand_in,
 	const struct config_route *away, const struct snapshot *v)
 {
-	uint8_t have[GUARDS_BYTES_MAX], want[GUARDS_BYTES_MAX];
-	struct access_users users = access_current_users(v);
+	struct access_set have = access_of_route(stand_in), want = access_of_route(away);
 
+	have.users = want.users = access_current_users(v);
 	return !config_route_is_redirect(stand_in) &&
-	       stand_in_lacks_rule(guards_of_route(stand_in, &users, have),
-		       guards_of_route(away, &users, want),
-		       stand_in_is_successor(l, stand_in, away));
+	       stand_in_lacks_rule(have, want, stand_in_is_successor(l, stand_in, away));
 }
 
 static bool shares_servers(
@@ -69,9 +63,7 @@ static bool shares_servers(
 bool stand_in_exposes(const struct config_listener *l, const struct config_route *own,
 	const struct config_route *claimed, const struct snapshot *v)
 {
-	uint8_t buf[GUARDS_BYTES_MAX];
-
 	return config_route_has_backends(own) && stand_in_is_barred(l, own, claimed, v) &&
 	       (shares_servers(l, own, claimed->backend) ||
-		       !admits_few(guards_of_route(own, NULL, buf)));
+		       !access_admits_few(access_of_route(own)));
 }

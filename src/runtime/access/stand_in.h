@@ -11,10 +11,10 @@ struct snapshot;
 /* Returns the encoded guards of an absent container's middleware, without the route's own 503. */
 struct span stand_in_without_refusal(struct span guards);
 
-/* Compares the encoded guards of a stand-in with those of an absent container's route. `is_successor` means
+/* Compares the rules of a stand-in with those of an absent container's route. `is_successor` means
  * that both are containers' routes for the same requests. Any login or allow list is then enough, so that
  * a deployment can change a password. */
-bool stand_in_lacks_rule(struct span have, struct span want, bool is_successor);
+bool stand_in_lacks_rule(struct access_set have, struct access_set want, bool is_successor);
 
 /* Tests whether `stand_in` is a container's route for the same requests as `away`. */
 bool stand_in_is_successor(const struct config_listener *l, const struct config_route *stand_in,

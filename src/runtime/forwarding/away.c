@@ -15,32 +15,34 @@ static bool bars(const struct announced_route *away, const struct announced_rout
 	int32_t rank = forwarding_rank(stand_in);
 
 	if (successor && !(successor->flags & ANNOUNCED_YIELDS) &&
-		!stand_in_lacks_rule(successor->rules, away->rules, true))
+		!stand_in_lacks_rule(access_of_entry(successor), access_of_entry(away), true))
 		return false;
 	if (!(stand_in->flags & ANNOUNCED_DISCOVERED) &&
 		(stand_in->priority > 0 ||
 			forwarding_rank(away) <= (rank | RANK_EXACT | RANK_MATCH)))
 		return false;
 	return forwarding_rank(away) >= rank && stand_in->flags & ANNOUNCED_BACKEND &&
-	       stand_in_lacks_rule(stand_in->rules, away->rules, forwarding_rank(away) == rank);
+	       stand_in_lacks_rule(access_of_entry(stand_in), access_of_entry(away),
+		       forwarding_rank(away) == rank);
 }
 
-static struct announced_route with_guards(const struct config_listener *l,
+static struct announced_route with_rules(const struct config_listener *l,
 	const struct config_route *r, struct span host, const struct snapshot *v,
-	uint8_t buf[GUARDS_BYTES_MAX])
+	uint8_t buf[ACCESS_ENCODED_MAX])
 {
 	struct announced_route entry = forwarding_own_entry(l, r, host);
-	struct access_users users = access_current_users(v);
+	struct access_set rules = access_of_route(r);
 
-	entry.rules = guards_of_route(r, &users, buf);
+	rules.users = access_current_users(v);
+	entry.rules = access_encode(rules, buf);
 	return entry;
 }
 
 bool forwarding_away_bars_own(const struct announced_route *away, const struct config_listener *l,
 	const struct config_route *own, struct span host, const struct snapshot *v)
 {
-	uint8_t buf[GUARDS_BYTES_MAX];
-	struct announced_route entry = with_guards(l, own, host, v, buf);
+	uint8_t buf[ACCESS_ENCODED_MAX];
+	struct announced_route entry = with_rules(l, own, host, v, buf);
 	const struct forwarding *f = v ? forwarding_of(v) : NULL;
 	const struct forwarding_listener *announced =
 		f ? forwarding_own_listener(f, l->name) : NULL;
@@ -67,7 +69,7 @@ static bool member_bars(const struct forwarding_search *s, const struct forwardi
 	/* The client could not have reached the container, but its host stays protected from open ones. */
 	return route && route->flags & ANNOUNCED_DISCOVERED &&
 	       text_eq(l->name, r->arrival.listener->name) &&
-	       stand_in_lacks_rule(route->rules, away->rules, true);
+	       stand_in_lacks_rule(access_of_entry(route), access_of_entry(away), true);
 }
 
 /* Tests whether a server could read the path as one of the route's. */
@@ -90,7 +92,7 @@ static bool self_bars(const struct forwarding_search *s, const struct announced_
 	const struct config_listener *l = own->listener;
 	struct span path = own->in->request->path;
 	bool is_irregular = path.n > 0 && path.p[0] == '/' && !http_path_is_plain(path);
-	uint8_t buf[GUARDS_BYTES_MAX];
+	uint8_t buf[ACCESS_ENCODED_MAX];
 
 	for (int at = hostmatch_find(l->match, own->in->host); at != HOSTMATCH_NONE;
 		at = l->hosts[at].next)
@@ -101,7 +103,7 @@ static bool self_bars(const struct forwarding_search *s, const struct announced_
 			if (r != s->away && !(config_route_lacks_container(r) && is_irregular &&
 						    may_have_path(r, path)))
 				continue;
-			entry = with_guards(l, r, own->in->host, own->snapshot, buf);
+			entry = with_rules(l, r, own->in->host, own->snapshot, buf);
 			if (bars(&entry, route, routes))
 				return true;
 		}
@@ -112,11 +114,11 @@ bool forwarding_away_bars(const struct forwarding_search *s, const struct forwar
 	const struct announced_route *route)
 {
 	const struct own_request *own = &s->request->own;
-	uint8_t buf[GUARDS_BYTES_MAX];
+	uint8_t buf[ACCESS_ENCODED_MAX];
 	struct announced_route entry;
 
 	if (route == &s->own) {
-		entry = with_guards(own->listener, own->route, own->in->host, own->snapshot, buf);
+		entry = with_rules(own->listener, own->route, own->in->host, own->snapshot, buf);
 		route = &entry;
 	} else if (route && self_bars(s, route, of->routes)) {
 		return true;

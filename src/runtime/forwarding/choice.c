@@ -35,7 +35,7 @@ static bool may_evade_route(const struct own_request *own)
 			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
 
 			if (r != own->route && !config_route_lacks_container(r) &&
-				(r->match || config_route_is_protected(r)))
+				(r->match || access_is_restricted(r)))
 				return has_several_readings(path);
 		}
 	return false;
@@ -45,9 +45,7 @@ static bool may_evade_route(const struct own_request *own)
  * client's identity would not reach the other node's server. */
 static bool asks_for_certificate(const struct own_request *own)
 {
-	const struct config_tls *tls = own->listener->tls;
-
-	return tls && tls->n_mtls > 0 && mtls_policy_for(certs_policies(tls->certs), own->in->host);
+	return access_client_policy(own->listener, own->in->host) != NULL;
 }
 
 /* Tests for the 404 page of a listener, which is no guard. */

@@ -99,7 +99,7 @@ void diagnose_write_unchecked(struct command *cmd, const struct diagnosis *d)
 		"`diagnose %s/PATH`)\n",
 		d->normal);
 	for (size_t k = 0; k < config_n_types; k++)
-		if (d->uses_type[k] && config_middleware_types[k]->guard == GUARD_NONE)
+		if (d->uses_type[k] && !config_middleware_types[k]->rule_class)
 			textbuf_fmt(cmd->out, "%s%s",
 				n++ ? ", " : "check next: ", config_middleware_types[k]->key.name);
 	if (n > 0)

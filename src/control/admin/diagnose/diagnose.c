@@ -277,16 +277,6 @@ static bool is_awaited(const struct command *cmd, const struct config_route *r)
 		       RESTART_WAITING;
 }
 
-static bool has_login(const struct config_listener *l, const struct config_route *r)
-{
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
-
-	for (size_t i = config_middleware_chain(l, r, chain); i-- > 0;)
-		if (config_has_login(chain[i]))
-			return true;
-	return false;
-}
-
 static void note_containers(struct diagnosis *d, const struct config_listener *l, int route)
 {
 	const struct config_route *r = &l->routes[route];
@@ -358,7 +348,10 @@ static bool diagnose_http(
 		textbuf_fmt(finding(d),
 			"the router of container %s responds with 503 on %s%s: %s\n",
 			l->routes[route].container, l->name,
-			has_login(l, &l->routes[route]) ? " after its login" : "",
+			access_restricts(access_of_request(l, &l->routes[route]), ACCESS_LOGIN) ==
+					ACCESS_YES
+				? " after its login"
+				: "",
 			l->routes[route].closed);
 	diagnose_certificates(cmd, d, l, index);
 	diagnose_shadowed_route(d, l, &l->routes[route]);

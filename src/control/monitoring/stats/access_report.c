@@ -105,9 +105,12 @@ static const char *who(const struct row *row, const struct host_rule *rule)
 	else if (rule->listener->mode == MODE_PASSTHROUGH)
 		note = " (passthrough)";
 	else if (rule->needs && rule->needs == row->general->needs &&
-		 rule->digest != row->general->digest)
+		 host_rules_differ(rule, row->general))
 		note = " (other settings)";
-	return arena_printf(row->arena, "%s%s", words[rule->needs], note);
+	if (rule->needs == NEEDS_OTHER)
+		return arena_printf(row->arena, "certain requests%s", note);
+	return arena_printf(row->arena, "%s%s%s", words[rule->needs & ~NEEDS_OTHER],
+		rule->needs & NEEDS_OTHER ? ", certain requests" : "", note);
 }
 
 static const char *where(const struct row *row, const struct host_rule *rule)

@@ -1,14 +1,12 @@
 #include "control/monitoring/stats/host_access.h"
 
-#include "config/middleware/type.h"
-#include "config/routing/addr_set.h"
+#include "config/access/prepare.h"
+#include "config/middleware/settings.h"
 #include "config/routing/offload.h"
 #include "control/routing/announcements/barred.h"
 #include "runtime/access/protected_routes.h"
 #include "runtime/forwarding/choice.h"
 #include "runtime/local_hosts.h"
-#include "tls/certs.h"
-#include "tls/mtls_policy.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -48,26 +46,23 @@ static bool has_whole_family(const struct addr_prefix *all, size_t n)
 
 /* With `sees_proxy`, the list is applied to a trusted proxy's own address, for all of its visitors. */
 static bool restricts(
-	const struct config_listener *l, const struct addr_set *allow, bool sees_proxy)
+	const struct config_listener *l, const struct access_rule *list, bool sees_proxy)
 {
-	static const struct addr_prefix ipv4 = {{.family = AF_INET}, 0};
-	static const struct addr_prefix global_ipv6 = {{.family = AF_INET6, .ip = {0x20}}, 3};
-
 	for (size_t i = 0; sees_proxy && i < l->n_trusted_proxies; i++)
-		if (addr_set_overlaps(allow, &l->trusted_proxies[i]))
+		if (access_rule_admits(list, &l->trusted_proxies[i]) != ACCESS_NO)
 			return false;
-	return !addr_set_covers(allow, &ipv4) && !addr_set_covers(allow, &global_ipv6) &&
+	return access_rule_restricts(list) == ACCESS_YES &&
 	       !has_whole_family(l->accept_proxy, l->n_accept_proxy) &&
 	       !has_whole_family(l->trusted_proxies, l->n_trusted_proxies);
 }
 
 /* Tests whether the list admits all visitors of a proxy that connects to a plain listener. */
-static bool admits_offloading_proxy(const struct survey *s, const struct addr_set *allow)
+static bool admits_offloading_proxy(const struct survey *s, const struct access_rule *list)
 {
 	for (size_t i = 0; i < s->config->n_listeners; i++) {
 		const struct config_listener *plain = &s->config->listeners[i];
 
-		if (!config_offloads_as_proxy(plain, s->listener) || restricts(plain, allow, true))
+		if (!config_offloads_as_proxy(plain, s->listener) || restricts(plain, list, true))
 			continue;
 		for (size_t k = 0; k < plain->n_routes; k++)
 			if (config_route_offloads(&plain->routes[k], s->host))
@@ -76,43 +71,39 @@ static bool admits_offloading_proxy(const struct survey *s, const struct addr_se
 	return false;
 }
 
-static void add_guard(struct host_rule *rule, unsigned need, uint64_t digest)
+static unsigned need_of(
+	const struct survey *s, const struct access_rule *rule, bool is_of_connection)
 {
-	rule->needs |= need;
-	rule->digest += digest;
+	const struct config_listener *l = s->listener;
+
+	if (rule->kind == ANNOUNCED_RULE_CLIENT_CERT)
+		return NEEDS_CERTIFICATE;
+	if (rule->rule_class == ACCESS_ADDRESS_LIST)
+		return restricts(l, rule, is_of_connection || !l->client_address_header) &&
+				       (is_of_connection || !admits_offloading_proxy(s, rule))
+			       ? NEEDS_ADDRESS
+			       : 0;
+	if (rule->rule_class == ACCESS_LIMIT || rule->kind == ANNOUNCED_RULE_REFUSAL ||
+		access_rule_restricts(rule) != ACCESS_YES)
+		return 0;
+	return rule->rule_class == ACCESS_LOGIN ? NEEDS_LOGIN : NEEDS_OTHER;
 }
 
-static struct host_rule connection_rule(const struct config_listener *l, struct span host)
+/* Describes a route that refuses its clients after its rules, or with NULL the rules of the connection. */
+static struct host_rule refusing_rule(const struct survey *s, const struct config_route *r)
 {
-	const struct mtls_policy *policy =
-		l->tls && l->tls->certs ? mtls_policy_for(certs_policies(l->tls->certs), host)
-					: NULL;
-	struct host_rule rule = {.listener = l, .outcome = HOST_REFUSES};
+	const struct config_listener *l = s->listener;
+	struct host_rule rule = {.listener = l,
+		.route = r,
+		.outcome = HOST_REFUSES,
+		.rules = access_of_host(l, r, access_client_policy(l, s->host))};
+	size_t n_of_connection =
+		(rule.rules.certificate != 0) + l->access->announced.n - l->access->of_requests.n;
+	struct access_rule next;
 
-	if (policy && policy->mode == CLIENT_AUTH_REQUIRED)
-		add_guard(&rule, NEEDS_CERTIFICATE, config_digest_of("%s", policy->ca));
-	if (l->n_allow > 0 && restricts(l, l->allow_set, true))
-		add_guard(&rule, NEEDS_ADDRESS, l->allow_digest | 1);
+	for (size_t at = 0; access_next(&rule.rules, &at, &next) && (r || at <= n_of_connection);)
+		rule.needs |= need_of(s, &next, at <= n_of_connection || l->mode != MODE_HTTP);
 	return rule;
-}
-
-static void add_group(
-	const struct survey *s, struct host_rule *rule, const struct config_middleware *m)
-{
-	const struct config_listener *l = rule->listener;
-
-	for (size_t i = 0; i < config_n_types; i++) {
-		enum announced_rule kind = config_middleware_types[i]->kind;
-
-		if (!config_middleware_has(m, i))
-			continue;
-		if (kind == ANNOUNCED_RULE_AUTH || kind == ANNOUNCED_RULE_FORWARD_AUTH)
-			add_guard(rule, NEEDS_LOGIN, m->digests[i]);
-		else if (kind == ANNOUNCED_RULE_ALLOW &&
-			 restricts(l, m->allow_set, !l->client_address_header) &&
-			 !admits_offloading_proxy(s, m->allow_set))
-			add_guard(rule, NEEDS_ADDRESS, m->digests[i]);
-	}
 }
 
 /* After a failed publish, the snapshot can be older than the configuration. */
@@ -124,13 +115,9 @@ static const struct snapshot *current_snapshot(const struct survey *s)
 /* The router of an absent container applies its guards. The request then waits for a restart, or gets 503. */
 static struct host_rule absent_rule(const struct survey *s, const struct config_route *r)
 {
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
 	const struct snapshot *v = current_snapshot(s);
-	struct host_rule rule = s->unrouted;
+	struct host_rule rule = refusing_rule(s, r);
 
-	rule.route = r;
-	for (size_t i = config_middleware_chain(s->listener, r, chain); i-- > 0;)
-		add_group(s, &rule, chain[i]);
 	if (v && forwarding_route_is_waiting(v, v->generation, r))
 		rule.outcome = HOST_SERVES;
 	else
@@ -140,7 +127,6 @@ static struct host_rule absent_rule(const struct survey *s, const struct config_
 
 static struct host_rule route_rule(const struct survey *s, const struct config_route *r)
 {
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
 	const struct config_listener *l = s->listener;
 	struct host_rule rule = s->unrouted;
 	bool redirects = config_route_is_redirect(r) || config_route_redirects_by_regex(r);
@@ -150,17 +136,19 @@ static struct host_rule route_rule(const struct survey *s, const struct config_r
 	rule.route = r;
 	if (r->closed || (config_route_refuses(r) && !redirects))
 		return rule;
-	rule.outcome = HOST_SERVES;
-	/* A stream route has no digest, so its list counts as different from all others. */
-	if (r->n_allow > 0 && restricts(l, r->allow_set, true))
-		add_guard(&rule, NEEDS_ADDRESS, (uintptr_t)r->allow);
-	if (l->mode != MODE_HTTP)
-		return rule;
-	for (size_t i = config_middleware_chain(l, r, chain); i-- > 0;)
-		add_group(s, &rule, chain[i]);
-	if (redirects || access_only_redirects(l, r))
-		rule.outcome = HOST_REDIRECTS;
+	rule = refusing_rule(s, r);
+	rule.outcome = l->mode == MODE_HTTP && (redirects || access_only_redirects(l, r))
+			       ? HOST_REDIRECTS
+			       : HOST_SERVES;
 	return rule;
+}
+
+bool host_rules_differ(const struct host_rule *a, const struct host_rule *b)
+{
+	return a->is_mixed || b->is_mixed
+		       ? a->is_mixed != b->is_mixed
+		       : access_lacks(a->rules, b->rules, ACCESS_SAME_ADMISSION) ||
+				 access_lacks(b->rules, a->rules, ACCESS_SAME_ADMISSION);
 }
 
 /* Makes a rule true for the requests of `other` too. */
@@ -169,10 +157,11 @@ static void weaken(struct host_rule *rule, const struct host_rule *other)
 	if (other->outcome > rule->outcome) {
 		rule->outcome = other->outcome;
 		rule->needs = other->needs;
-		rule->digest = other->digest;
+		rule->rules = other->rules;
+		rule->is_mixed = other->is_mixed;
 	} else if (other->outcome == rule->outcome) {
 		rule->needs &= other->needs;
-		rule->digest = rule->digest == other->digest ? rule->digest : 0;
+		rule->is_mixed |= host_rules_differ(rule, other);
 	}
 }
 
@@ -180,7 +169,7 @@ static bool is_same(const struct host_rule *a, const struct host_rule *b)
 {
 	if (a->outcome != HOST_SERVES || b->outcome != HOST_SERVES)
 		return a->outcome != HOST_SERVES && b->outcome != HOST_SERVES;
-	return a->needs == b->needs && (a->needs == 0 || a->digest == b->digest);
+	return a->needs == b->needs && (a->needs == 0 || !host_rules_differ(a, b));
 }
 
 /* --- comparing HTTP routes --- */
@@ -499,7 +488,7 @@ const struct host_rule *host_access(struct arena *a, const struct config *c,
 			.listener = l,
 			.name = host,
 			.host = span_str(host)};
-		s->general = s->unrouted = connection_rule(l, s->host);
+		s->general = s->unrouted = refusing_rule(s, NULL);
 		if (l->mode == MODE_HTTP)
 			survey_http(s);
 		else

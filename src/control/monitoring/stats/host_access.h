@@ -7,7 +7,7 @@
 
 struct snapshot;
 
-enum { NEEDS_LOGIN = 1, NEEDS_ADDRESS = 2, NEEDS_CERTIFICATE = 4 };
+enum { NEEDS_LOGIN = 1, NEEDS_ADDRESS = 2, NEEDS_CERTIFICATE = 4, NEEDS_OTHER = 8 };
 
 /* What a client gets after it has passed the guards. */
 enum host_outcome { HOST_REFUSES, HOST_REDIRECTS, HOST_SERVES };
@@ -18,11 +18,15 @@ struct host_rule {
 	const struct config_route *route; /* NULL: the listener's other requests */
 	size_t n_merged; /* if not 0, it stands for this many routes, and has their common guards */
 	enum host_outcome outcome;
-	unsigned needs;	 /* NEEDS_ flags */
-	uint64_t digest; /* of the users and networks */
+	unsigned needs; /* NEEDS_ flags */
+	struct access_set rules;
+	bool is_mixed; /* its requests can meet other `rules` */
 	const char *
 		container; /* with HOST_REFUSES: the absent container whose router responds, or NULL */
 };
+
+/* Tests whether two rules have other users or networks. */
+bool host_rules_differ(const struct host_rule *a, const struct host_rule *b);
 
 /* Returns the general rule of a host, followed by its exceptions, or NULL if no listener has a route
  * for it. Of a listener's exceptions, the first that matches applies. `host` is a normalized name or

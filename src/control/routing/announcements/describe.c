@@ -1,5 +1,6 @@
 /* Derives this node's announcement from its routes, certificates and servers. */
 #include "config/access/listing.h"
+#include "config/middleware/settings.h"
 #include "config/routing/nodes.h"
 #include "config/sites/fallback.h"
 #include "control/backends/servers/servers.h"
@@ -97,12 +98,11 @@ static void assess_backend(struct assessment *a, const struct config_route *r, i
 
 static void note_restrictions(struct assessment *a, const struct config_route *r, bool is_main)
 {
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
-	unsigned flags = a->listener->n_allow > 0 ? ANNOUNCED_ALLOW : 0;
+	struct access_set rules = access_of_host(a->listener, r, NULL);
+	unsigned flags =
+		(access_restricts(rules, ACCESS_LOGIN) == ACCESS_YES ? ANNOUNCED_AUTH : 0) |
+		(access_has(rules, ANNOUNCED_RULE_ALLOW) ? ANNOUNCED_ALLOW : 0);
 
-	for (size_t i = config_middleware_chain(a->listener, r, chain); i-- > 0;)
-		flags |= (chain[i]->auth.users || chain[i]->forward_auth.url ? ANNOUNCED_AUTH : 0) |
-			 (chain[i]->n_allow > 0 ? ANNOUNCED_ALLOW : 0);
 	a->restrictions |= is_main ? flags : 0;
 	a->in_some |= flags;
 	a->not_in_all |= ~flags;

@@ -118,7 +118,7 @@ static uint64_t listeners_of(const struct comparison *c, struct span host)
 
 /* How one listener handles the requests of an entry. */
 struct outcome {
-	struct protection protection;
+	struct access_set rules;
 	bool protects; /* the other listeners should have its guards */
 	bool serves;
 };
@@ -135,7 +135,7 @@ static struct outcome outcome_of(const struct route_table *t, const struct annou
 	if (found.n == 0)
 		return (struct outcome){0};
 	r = found.all[0];
-	return (struct outcome){route_protection(&found, 0),
+	return (struct outcome){route_candidate_rules(&found, 0),
 		protected_routes_counts(r) ||
 			(r->flags & ANNOUNCED_BACKEND && text_eq(r->pattern, e->pattern)),
 		r->flags & ANNOUNCED_BACKEND};
@@ -174,14 +174,13 @@ static void compare_entry(struct comparison *c, const struct announced_route *e)
 			const unsigned pair[2] = {turn ? peer : own, turn ? own : peer};
 			const struct outcome *want = &all[pair[0]], *have = &all[pair[1]];
 			int kind = want->protects && have->serves
-					   ? protection_lacks(
-						     have->protection, want->protection, GUARDS_ALL)
-					   : GUARDS_NONE;
+					   ? access_first_lacking(
+						     have->rules, want->rules, ACCESS_SAME_SETTINGS)
+					   : ACCESS_NOTHING;
 
-			if (kind != GUARDS_NONE)
+			if (kind != ACCESS_NOTHING)
 				return describe(c, e, kind, pair,
-					protection_has(
-						have->protection, (enum announced_rule)kind));
+					access_has(have->rules, (enum announced_rule)kind));
 		}
 }
 

@@ -104,7 +104,8 @@ static void put_conditions(
 /* Returns a digest of the address lists of a listener and its routes, or 0 if there are none. */
 static uint64_t digest_of_lists(const struct config_listener *l)
 {
-	uint64_t sum = l->allow_digest * 31 + l->deny_digest;
+	uint64_t sum = config_digest_networks(l->allow, l->n_allow) * 31 +
+		       config_digest_networks(l->deny, l->n_deny);
 	bool has_lists = l->n_allow + l->n_deny > 0;
 
 	for (const struct config_route *r = l->routes;

@@ -293,7 +293,7 @@ static bool is_taken(const struct protected_hosts *p, const struct protected_sou
 	route_table_find(from->table, &request.query, &found);
 	if (found.n == 0 || !(found.all[0]->flags & ANNOUNCED_DISCOVERED))
 		return false;
-	request.protection = route_protection(&found, 0);
+	request.rules = route_candidate_rules(&found, 0);
 	return protected_routes_find(p->claims, &request, &claim);
 }
 

@@ -3,7 +3,6 @@
 
 #include "../case.h"
 #include "config/access/removed_rules.h"
-#include "config/routing/check.h"
 #include "control/monitoring/stats/host_access.h"
 #include "explain/access/audit.h"
 
@@ -30,7 +29,7 @@ static const struct pair {
 } pairs[] = {
 	{ANN, "", "miaors"},
 	{ANN, ANN, "i"},
-	{ANN, AUTH("bob", ""), "miao"},
+	{ANN, AUTH("bob", ""), "miaos"},
 	{ANN, AUTH("ann", "user_header = \"X-User\";"), "mis"},
 	{ANN, AUTH("ann", "realm = \"Staff\";"), "i"},
 	{ANN, SSO("a", ""), "miaos"},
@@ -108,13 +107,10 @@ static bool removes(struct arena *a, const struct pair *p)
 	return found;
 }
 
-static bool member_lacks(const struct config_route *have, const struct config_route *want)
+static bool lacks(
+	const struct config_route *have, const struct config_route *want, enum access_policy policy)
 {
-	uint8_t a[GUARDS_BYTES_MAX], b[GUARDS_BYTES_MAX];
-
-	return protection_lacks((struct protection){.of_route = guards_of_route(have, NULL, a)},
-		       (struct protection){.of_route = guards_of_route(want, NULL, b)},
-		       GUARDS_ALL) != GUARDS_NONE;
+	return access_lacks(access_of_route(have), access_of_route(want), policy);
 }
 
 static const char *places(struct arena *a, const struct pair *p)
@@ -122,8 +118,9 @@ static const char *places(struct arena *a, const struct pair *p)
 	const char *want = arena_printf(a, "path = \"/admin\"; %s", p->want);
 	struct config *c = load(a, "", want, p->have);
 	const struct config_route *r = c->listeners[0].routes;
-	const char *found = arena_printf(a, "%s%s%s%s%s%s", member_lacks(r + 1, r) ? "m" : "",
-		config_route_has_extra_guard(r, r + 1) ? "i" : "",
+	const char *found = arena_printf(a, "%s%s%s%s%s%s",
+		lacks(r + 1, r, ACCESS_SAME_SETTINGS) ? "m" : "",
+		lacks(r + 1, r, ACCESS_SAME_INSTANCES) ? "i" : "",
 		has_finding(load(a, "", want, arena_printf(a, "priority = 1; %s", p->have))) ? "a"
 											     : "",
 		overrides(a, p) ? "o" : "", removes(a, p) ? "r" : "",

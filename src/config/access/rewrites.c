@@ -1,5 +1,6 @@
 #include "config/access/rewrites.h"
 
+#include "config/middleware/path_rewrite.h"
 #include "config/routing/condition.h"
 #include "http/path.h"
 
@@ -31,30 +32,12 @@ static void strip(struct reach *reach, const struct config_rewrite *w)
 		set_reach(reach, "", false, false);
 }
 
-static const char *rooted(struct arena *arena, const char *path)
-{
-	return path[0] == '/' ? path : arena_printf(arena, "/%s", path);
-}
-
 /* Joins two paths with one slash, as `add_prefix` does. */
 static const char *prepend(struct arena *arena, const char *prefix, const char *path)
 {
 	size_t n = strlen(prefix);
 
 	return arena_printf(arena, "%.*s%s", (int)(n - (prefix[n - 1] == '/')), prefix, path);
-}
-
-/* Returns the path with the matches replaced, or `path` itself if there is none. */
-static const char *replaced(
-	struct arena *arena, const char *path, const struct regex *pattern, const char *replacement)
-{
-	uint8_t out[2 * ANNOUNCED_PATH_MAX];
-	size_t n;
-
-	if (regex_replace(pattern, span_str(path), replacement, out, sizeof(out), &n) !=
-		REGEX_MATCH)
-		return path;
-	return arena_printf(arena, "%.*s", (int)n, (const char *)out);
 }
 
 static void substitute(
@@ -65,16 +48,22 @@ static void substitute(
 	const char *sample =
 		reach->is_whole ? reach->start : arena_printf(arena, "%s/~0/a.b", reach->start);
 
-	reach->may_miss = replaced(arena, sample, sub->pattern, "") == sample;
+	reach->may_miss = regex_match(sub->pattern, span_str(sample)) != REGEX_MATCH;
 	set_reach(reach, arena_printf(arena, "%.*s", n, sub->replacement), false, false);
 }
 
-static const char *stripped(struct arena *arena, const char *path, const struct config_rewrite *w)
+/* Applies a rewrite to *path, which is "" if nothing is left of it. Returns whether `regex` matched. */
+static bool apply(struct arena *arena, const struct config_rewrite *w, const char **path)
 {
-	for (size_t i = 0; i < w->strip_prefixes.n; i++)
-		if (text_starts(path, w->strip_prefixes.items[i]))
-			return path + strlen(w->strip_prefixes.items[i]);
-	return w->strip_regex ? replaced(arena, path, w->strip_regex, "") : path;
+	bool is_empty = !(*path)[0];
+	struct path_rewrite result;
+
+	if (path_rewrite_apply(w, span_str(is_empty ? "/" : *path), is_empty, &result) !=
+		REGEX_MATCH)
+		return false;
+	*path = arena_printf(arena, "%.*s", result.is_empty ? 0 : (int)result.path.n,
+		(const char *)result.path.p);
+	return result.has_regex_matched;
 }
 
 /* Tests whether a substitution replaces the whole path with a constant. */
@@ -86,21 +75,15 @@ static bool is_constant(const struct config_substitution *sub)
 	       (pattern[strlen(pattern) - 1] == '$' || text_eq(any, ".*") || text_eq(any, ".*)"));
 }
 
-/* Applies the steps before `add_prefix` to reach->literal. A worker compares its own result with that
- * path, so a difference between the two can only refuse a request. */
-static void rewrite_literal(
-	struct arena *arena, struct reach *reach, const struct config_rewrite *w)
+/* Applies a rewrite to reach->literal. A constant `regex` is assumed to match. */
+static void rewrite_literal(struct arena *arena, struct reach *reach, struct config_rewrite w)
 {
-	const struct config_substitution *sub = &w->substitution;
-	const char *path = stripped(arena, reach->literal, w);
-
-	if (w->path || (sub->pattern && is_constant(sub))) {
-		path = w->path ? w->path : sub->replacement;
-		reach->is_fixed = true;
-	} else if (sub->pattern) {
-		path = replaced(arena, rooted(arena, path), sub->pattern, sub->replacement);
+	if (w.substitution.pattern && is_constant(&w.substitution)) {
+		w.path = w.substitution.replacement;
+		w.substitution.pattern = NULL;
 	}
-	reach->literal = !path[0] || path[0] == '/' ? path : arena_printf(arena, "/%s", path);
+	reach->is_fixed |= w.path != NULL;
+	apply(arena, &w, &reach->literal);
 }
 
 /* With `missed_from`, assumes that no `regex` matches from that position of the middleware chain on. */
@@ -121,17 +104,17 @@ static struct reach reach_of(struct arena *arena, const struct config_listener *
 		reach.last = config_rewrites_path(&w) ? groups[i] : reach.last;
 		if (missed_from && i >= *missed_from)
 			w.substitution.pattern = NULL;
+		if (i < of_listener)
+			w.add_prefix = NULL;
 		strip(&reach, &w);
 		if (w.path)
 			set_reach(&reach, w.path, true, false);
 		if (w.substitution.pattern)
 			substitute(arena, &reach, &w.substitution);
-		rewrite_literal(arena, &reach, &w);
-		if (!w.add_prefix || i < of_listener)
-			continue;
-		set_reach(&reach, prepend(arena, w.add_prefix, reach.start), reach.is_whole, true);
-		reach.literal = reach.literal[0] ? prepend(arena, w.add_prefix, reach.literal)
-						 : w.add_prefix;
+		if (w.add_prefix)
+			set_reach(&reach, prepend(arena, w.add_prefix, reach.start), reach.is_whole,
+				true);
+		rewrite_literal(arena, &reach, w);
 	}
 	reach.literal = reach.literal[0] ? reach.literal : "/";
 	return reach;
@@ -146,20 +129,12 @@ const char *rewrites_apply(struct arena *arena, const struct config_listener *l,
 	*ret_missed = 0;
 	for (size_t i = 0; i < n; i++) {
 		const struct config_rewrite *w = &groups[i]->rewrite;
+		bool has_matched = apply(arena, w, &path);
 
-		path = w->path ? w->path : stripped(arena, path, w);
-		if (w->substitution.pattern) {
-			const char *before = rooted(arena, path);
-
-			path = replaced(arena, before, w->substitution.pattern,
-				w->substitution.replacement);
-			*ret_missed = path == before ? *ret_missed + 1 : 0;
-		}
-		path = path[0] ? rooted(arena, path) : path;
-		if (w->add_prefix)
-			path = path[0] ? prepend(arena, w->add_prefix, path) : w->add_prefix;
+		if (w->substitution.pattern)
+			*ret_missed = has_matched ? 0 : *ret_missed + 1;
 	}
-	return rooted(arena, path);
+	return path[0] ? path : "/";
 }
 
 /* Returns the prefix by which an expression replaces the route's path, or NULL if it does more. */

@@ -1,5 +1,6 @@
 /* Rewrites the path and Host, and redirects by regular expression. */
 #include "http/rewrite.h"
+#include "config/middleware/path_rewrite.h"
 #include "data/http/origin.h"
 #include "data/http/respond.h"
 #include "data/middleware/variables.h"
@@ -16,114 +17,39 @@ static enum middleware_result refuse(struct http_exchange *x, enum regex_result 
 
 /* --- rewrite --- */
 
-/* The state of one path rewrite. Each step reports its outcome as a regex result. */
-struct rewriting {
-	struct http_edits *edits;
-	struct span path;	/* in the request or in `current` */
-	bool changed, is_empty; /* an empty path is held as "/" */
-	bool verbatim;
-	uint8_t current[HTTP_HEAD_MAX], substituted[HTTP_HEAD_MAX];
-};
-
-/* Makes the path prefix + rest, with one slash between them. `rest` may be part of the path. */
-static enum regex_result set_path(struct rewriting *w, struct span prefix, struct span rest)
-{
-	w->is_empty = rest.n == 0;
-	if (prefix.n > 0 && prefix.p[prefix.n - 1] == '/')
-		prefix.n--;
-	if (rest.n > 0 && rest.p[0] == '/')
-		rest = span_of(rest.p + 1, rest.n - 1);
-	if (prefix.n + 1 + rest.n > sizeof(w->current))
-		return REGEX_TOO_LONG;
-	memmove(w->current + prefix.n + 1, rest.p, rest.n);
-	memcpy(w->current, prefix.p, prefix.n);
-	w->current[prefix.n] = '/';
-	w->path = span_of(w->current, prefix.n + 1 + rest.n);
-	w->changed = true;
-	return REGEX_MATCH;
-}
-
-static enum regex_result strip(struct rewriting *w, size_t n)
-{
-	http_edits_add(w->edits, span_str("X-Forwarded-Prefix"), span_of(w->path.p, n));
-	return set_path(w, span_str(""), span_of(w->path.p + n, w->path.n - n));
-}
-
-static enum regex_result strip_prefix(struct rewriting *w, const struct config_rewrite *conf)
-{
-	enum regex_result result;
-	size_t left;
-
-	for (size_t i = 0; i < conf->strip_prefixes.n; i++) {
-		struct span prefix = span_str(conf->strip_prefixes.items[i]);
-
-		if (w->path.n >= prefix.n && memcmp(w->path.p, prefix.p, prefix.n) == 0)
-			return strip(w, prefix.n);
-	}
-	if (!conf->strip_regex)
-		return REGEX_NO_MATCH;
-	result = regex_replace(
-		conf->strip_regex, w->path, "", w->substituted, sizeof(w->substituted), &left);
-	return result == REGEX_MATCH && left < w->path.n ? strip(w, w->path.n - left) : result;
-}
-
-static enum regex_result replace(struct rewriting *w, struct span path)
-{
-	if (!w->verbatim)
-		http_edits_set(w->edits, span_str("X-Replaced-Path"), w->path);
-	return set_path(w, span_str(""), path);
-}
-
-static enum regex_result replace_path(struct rewriting *w, const struct config_rewrite *conf)
-{
-	const struct config_substitution *sub = &conf->substitution;
-	enum regex_result result;
-	size_t n;
-
-	if (!sub->pattern)
-		return conf->path ? replace(w, span_str(conf->path)) : REGEX_NO_MATCH;
-	result = regex_replace(sub->pattern, w->path, sub->replacement, w->substituted,
-		sizeof(w->substituted), &n);
-	return result == REGEX_MATCH ? replace(w, span_of(w->substituted, n)) : result;
-}
-
 static enum middleware_result out_of_memory(struct http_exchange *x)
 {
 	return middleware_refuse(x, 503, END_NO_MEMORY, NULL);
 }
 
 /* Rewrites the cleaned path. Routes match the normalised path, so "/%61pi" must be rewritten like
- * "/api". With `as_sent`, the path is cleaned only if the rewrite does not apply to it as it is. */
+ * "/api". With `verbatim`, the path is cleaned only if the rewrite does not apply to it as it is. */
 static enum middleware_result rewrite_path(
-	struct http_exchange *x, const struct config_rewrite *conf, bool as_sent)
+	struct http_exchange *x, const struct config_rewrite *conf)
 {
-	enum regex_result result;
-	struct rewriting w;
-	bool is_replaced;
+	struct span path = x->request.path;
+	bool must_clean = !conf->verbatim && !http_path_is_plain(path);
+	enum regex_result result = REGEX_NO_MATCH;
+	uint8_t clean[HTTP_HEAD_MAX];
+	struct path_rewrite w;
 
-	w.edits = &x->request_edits;
-	w.path = x->request.path;
-	w.changed = false;
-	w.verbatim = conf->verbatim;
-	w.is_empty = x->path_stripped;
-	if (!as_sent && !http_path_is_plain(w.path))
-		w.path = span_of(w.current, http_path_clean(w.path, w.current));
-	result = strip_prefix(&w, conf);
-	if (result >= REGEX_NO_MATCH)
-		result = replace_path(&w, conf);
-	is_replaced = result == REGEX_MATCH;
-	if (result >= REGEX_NO_MATCH && conf->add_prefix)
-		result = w.is_empty ? set_path(&w, span_str(""), span_str(conf->add_prefix))
-				    : set_path(&w, span_str(conf->add_prefix), w.path);
+	if (!must_clean)
+		result = path_rewrite_apply(conf, path, x->path_stripped, &w);
+	if (must_clean || (conf->verbatim && result == REGEX_NO_MATCH && !http_path_is_plain(path)))
+		result = path_rewrite_apply(
+			conf, span_of(clean, http_path_clean(path, clean)), x->path_stripped, &w);
 	if (result < REGEX_NO_MATCH)
 		return refuse(x, result);
-	if (!w.changed && as_sent && !http_path_is_plain(w.path))
-		return rewrite_path(x, conf, false);
 	/* The guard check cannot infer this from the path, because a client can imitate a replacement. */
 	if (conf->substitution.pattern)
-		middleware_count_regex(x, is_replaced);
-	if (!w.changed)
+		middleware_count_regex(x, w.has_regex_matched);
+	if (result == REGEX_NO_MATCH)
 		return MIDDLEWARE_CONTINUE;
+	if (w.stripped_prefix.n > 0)
+		http_edits_add(
+			&x->request_edits, span_str("X-Forwarded-Prefix"), w.stripped_prefix);
+	if (w.replaced_path.n > 0)
+		http_edits_set(&x->request_edits, span_str("X-Replaced-Path"), w.replaced_path);
 	x->path_stripped = w.is_empty;
 	if (http_path_climbs(w.path))
 		return middleware_refuse(
@@ -179,7 +105,7 @@ static enum middleware_result rewrite(const struct middleware_call *call)
 		return out_of_memory(x);
 	if (!has_path(x))
 		return MIDDLEWARE_CONTINUE;
-	if (rewrite_path(x, conf, conf->verbatim) != MIDDLEWARE_CONTINUE)
+	if (rewrite_path(x, conf) != MIDDLEWARE_CONTINUE)
 		return MIDDLEWARE_RESPONDED;
 	if (rewritten_needs_check(http_exchange_listener(x), x->route, call->group) &&
 		!span_eq(x->request.path, middleware_received_path(x)))

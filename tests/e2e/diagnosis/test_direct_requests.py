@@ -11,7 +11,7 @@ from harness.labs.diagnosis_lab import H2C, PLAIN, TLS, TLS_PROXY, DiagnosisLab,
 from harness.labs.endpoints import loopback_namespace
 from harness.peers.threaded_server import ThreadedServer, tls_context
 
-NEEDS_CERTIFICATE, NEEDS_CERTIFICATE_AND_H2, NEEDS_NAME, SLOW_STATUS = range(9100, 9104)
+NEEDS_CERTIFICATE, NEEDS_CERTIFICATE_AND_H2, NEEDS_NAME, SLOW_STATUS, RECORDING = range(9100, 9105)
 WITH_CERTIFICATE = TRUSTING.replace("};", 'certificate = "$pki/alice.pem"; };')
 
 
@@ -29,6 +29,17 @@ class SlowStatusLine(socketserver.BaseRequestHandler):
         self.request.sendall(b"\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
 
 
+class Recording(socketserver.BaseRequestHandler):
+    """Keeps the request line and the headers that a rewrite adds. Its 404 makes `diagnose` send direct requests."""
+
+    seen: list[list[bytes]] = []
+
+    def handle(self):
+        lines = self.request.recv(65536).lower().split(b"\r\n")
+        self.seen.append(sorted(x for x in lines if x.startswith((b"get ", b"x-forwarded-prefix", b"x-replaced-path"))))
+        self.request.sendall(b"HTTP/1.1 404 Not Found\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+
+
 def refuse_other_names(sock, name, context):
     return None if name == "app.internal" else ssl.ALERT_DESCRIPTION_UNRECOGNIZED_NAME
 
@@ -43,7 +54,8 @@ def lab(tmp_path_factory):
         http2.set_alpn_protocols(["h2"])
         named.sni_callback = refuse_other_names
         for port, handler, tls in ((NEEDS_CERTIFICATE, ShortLength, http1), (NEEDS_NAME, ShortLength, named),
-                                   (NEEDS_CERTIFICATE_AND_H2, Http2Only, http2), (SLOW_STATUS, SlowStatusLine, None)):
+                                   (NEEDS_CERTIFICATE_AND_H2, Http2Only, http2), (SLOW_STATUS, SlowStatusLine, None),
+                                   (RECORDING, Recording, None)):
             made.others.append(ThreadedServer(("127.0.0.1", port), handler, tls))
         yield made
         made.release()
@@ -89,3 +101,17 @@ def test_an_http2_server_is_recognized_by_its_settings_frame(lab):
 def test_a_path_that_grows_by_percent_encoding_is_sent(lab):
     lab.configure(server=PLAIN)
     assert "directly: 200 OK" in lab.diagnose("/" + "ü" * 1500)
+
+
+@pytest.mark.parametrize("rewrite, path", [
+    ('strip_prefix_regex = "/v[0-9]";', "/v1/page"),
+    ('path = "/fixed";', "/page"),
+    ('strip_prefix = "/a"; regex = "^/(.*)e"; replacement = "/new/${1}";', "/a/page"),
+    ('strip_prefix = "/a"; strip_prefix_regex = "/b";', "/a/b/page"),
+    ('strip_prefix = "/a"; add_prefix = "/b";', "/a")], ids=["strip_regex", "path", "regex", "one_strip", "emptied"])
+def test_a_rewritten_request_is_the_one_that_the_workers_send(lab, rewrite, path):
+    lab.configure(server=RECORDING, route=f"rewrite = {{ {rewrite} }};")
+    Recording.seen.clear()
+    lab.diagnose(path)
+    from_worker, direct = [request for request in Recording.seen if request][:2]
+    assert direct == from_worker

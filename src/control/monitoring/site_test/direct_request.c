@@ -1,5 +1,6 @@
 #include "control/monitoring/site_test/direct_request.h"
 
+#include "config/middleware/path_rewrite.h"
 #include "http/field.h"
 #include "http/rewrite.h"
 
@@ -88,48 +89,31 @@ static void edit_headers(
 	}
 }
 
-/* Makes the path `prefix` + `rest`, with one slash between them. `rest` may be part of the path. */
-static void set_path(struct direct_request *r, const char *prefix, const char *rest)
+static void set_from_path(struct direct_request *r, const char *name, struct span value)
 {
-	char path[sizeof(r->path)];
-	int n = (int)strlen(prefix) - text_ends(prefix, "/");
+	char text[sizeof(r->path) + 1];
 
-	if (snprintf(path, sizeof(path), "%.*s/%s", n, prefix, rest + (rest[0] == '/')) <
-		(int)sizeof(path))
-		memcpy(r->path, path, strlen(path) + 1);
+	snprintf(text, sizeof(text), "%.*s", (int)value.n, (const char *)value.p);
+	if (value.n > 0)
+		direct_request_set(r, name, text);
 }
 
-static void substitute(
-	struct direct_request *r, const struct regex *pattern, const char *replacement)
+/* Updates *is_empty; see path_rewrite_apply(). */
+static void rewrite_path(
+	struct direct_request *r, struct config_rewrite conf, bool strips, bool *is_empty)
 {
-	uint8_t path[sizeof(r->path)];
-	size_t n;
+	struct path_rewrite w;
 
-	if (!pattern || regex_replace(pattern, span_str(r->path), replacement, path,
-				sizeof(path) - 1, &n) != REGEX_MATCH)
+	if (!strips)
+		conf.strip_prefixes.n = 0;
+	if (path_rewrite_apply(&conf, span_str(r->path), *is_empty, &w) != REGEX_MATCH ||
+		w.path.n >= sizeof(r->path))
 		return;
-	path[n] = '\0';
-	set_path(r, "", (const char *)path);
-}
-
-/* Follows the steps of data/middleware/rewrite.c. */
-static void rewrite_path(struct direct_request *r, const struct config_rewrite *conf, bool strips)
-{
-	for (size_t i = 0; strips && i < conf->strip_prefixes.n; i++) {
-		const char *prefix = conf->strip_prefixes.items[i];
-
-		if (text_starts(r->path, prefix)) {
-			direct_request_set(r, "X-Forwarded-Prefix", prefix);
-			set_path(r, "", r->path + strlen(prefix));
-			break;
-		}
-	}
-	substitute(r, conf->strip_regex, "");
-	substitute(r, conf->substitution.pattern, conf->substitution.replacement);
-	if (conf->path)
-		set_path(r, "", conf->path);
-	if (conf->add_prefix)
-		set_path(r, conf->add_prefix, r->path);
+	set_from_path(r, "X-Forwarded-Prefix", w.stripped_prefix);
+	set_from_path(r, "X-Replaced-Path", w.replaced_path);
+	memcpy(r->path, w.path.p, w.path.n);
+	r->path[w.path.n] = '\0';
+	*is_empty = w.is_empty;
 }
 
 void direct_request_init(struct direct_request *r, const struct page *p,
@@ -139,6 +123,7 @@ void direct_request_init(struct direct_request *r, const struct page *p,
 	size_t n = config_middleware_chain(p->listener, p->route, groups),
 	       n_path = url_path(&p->url).n;
 	char origin[URL_ORIGIN_SIZE];
+	bool is_empty = false;
 
 	*r = (struct direct_request){.target = *to, .client = "127.0.0.1"};
 	if (p->is_for_stranger && omission != OMIT_STRANGER)
@@ -158,7 +143,7 @@ void direct_request_init(struct direct_request *r, const struct page *p,
 		direct_request_set(r, "Origin", origin);
 	}
 	for (size_t i = 0; i < n; i++) {
-		rewrite_path(r, &groups[i]->rewrite, omission != OMIT_STRIP_PREFIX);
+		rewrite_path(r, groups[i]->rewrite, omission != OMIT_STRIP_PREFIX, &is_empty);
 		if (omission != OMIT_HEADER_EDITS)
 			edit_headers(r, &groups[i]->headers, &p->url);
 	}

@@ -48,8 +48,8 @@ const struct cause_advice cause_advice[END_REASONS] = {
 		"start that service, correct forward_auth.url, or raise forward_auth.timeout"},
 	[END_LIMIT_UNKNOWN] = {BLAME_SERVER, "on_failure",
 		"Redis is unavailable, and on_failure is \"deny\"",
-		"start Redis, or correct redis.address; on_failure = \"allow\" lifts the limit for "
-		"all clients while Redis is down"},
+		"start Redis, or correct redis.address; without on_failure, each node counts for "
+		"itself while Redis is down"},
 
 	/* This node */
 	[END_SERVERS_FULL] = {BLAME_NODE, "max_connections",

@@ -9,8 +9,9 @@
 /* Where a rate limit is counted: on each node, across the cluster, or in Redis. */
 enum config_limit_store { LIMIT_LOCAL, LIMIT_CLUSTER, LIMIT_REDIS };
 
-/* Whether requests are allowed while Redis is unavailable. */
-enum config_on_failure { ON_FAILURE_ALLOW, ON_FAILURE_DENY };
+/* What happens to requests while Redis is unavailable. ON_FAILURE_COUNT_LOCALLY applies if on_failure is
+ * not set, and has no name in the file. */
+enum config_on_failure { ON_FAILURE_COUNT_LOCALLY, ON_FAILURE_ALLOW, ON_FAILURE_DENY };
 
 struct config_rate_limit {
 	uint32_t count; /* 0: no rate limit */

@@ -37,6 +37,12 @@ static bool ensure_table(load_sources *table, size_t size)
 	return load_sources_of(table) != NULL;
 }
 
+static bool needs_table(const struct config_request_limit *limit)
+{
+	return limit->rate.count > 0 &&
+	       (limit->rate.store != LIMIT_REDIS || limit->on_failure == ON_FAILURE_COUNT_LOCALLY);
+}
+
 static bool prepare_middleware(struct load *load, const struct generation *g)
 {
 	for (const struct config_middleware *m = g->config->middleware; m; m = m->next) {
@@ -47,7 +53,7 @@ static bool prepare_middleware(struct load *load, const struct generation *g)
 		if (m->challenge.rate.count > 0 &&
 			!ensure_table(&load->per_challenge, RATED_SOURCES))
 			return false;
-		if (limit->rate.count > 0 && limit->rate.store != LIMIT_REDIS &&
+		if (needs_table(limit) &&
 			!ensure_table(&load->per_limit[g->limit_slots[limit->table]],
 				rated_sources(g->config->n_request_limits)))
 			return false;

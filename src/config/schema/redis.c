@@ -77,7 +77,9 @@ static void read_address(struct config_reader *r, const config_setting_t *s, voi
 		config_error_found(r, s, "a socket whose full path has at most 107 bytes");
 	else if (access(redis->address, F_OK) < 0)
 		config_warning_unlisted(r, s,
-			"found \"%s\": %s; on_failure applies until Redis is available",
+			"found \"%s\": %s; until Redis is available, each node counts for itself "
+			"unless "
+			"on_failure is set",
 			redis->address, strerror(errno));
 }
 
@@ -133,7 +135,8 @@ void config_read_redis(struct config_reader *r, const config_setting_t *s, void 
 {
 	struct config_redis *redis = to;
 
-	*redis = (struct config_redis){.timeout_ms = TIMEOUT_MS, .on_failure = ON_FAILURE_ALLOW};
+	*redis = (struct config_redis){
+		.timeout_ms = TIMEOUT_MS, .on_failure = ON_FAILURE_COUNT_LOCALLY};
 	config_read_group(r, s, redis_keys, redis);
 	config_finish_redis_transport(r, s, redis);
 	if (redis->user && !redis->password && !config_setting_get_member(s, "password_file"))

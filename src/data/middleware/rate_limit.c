@@ -1,5 +1,6 @@
 /* Limits the request rate per source, host or header value. Local and cluster limits use buckets that
- * all workers share. A limit in Redis suspends the request until Redis responds. */
+ * all workers share. A limit in Redis suspends the request until Redis responds. While Redis is
+ * unavailable, it uses the local buckets too, unless on_failure is set. */
 #include "data/http/chain.h"
 #include "data/http/respond.h"
 #include "data/io/loop.h"
@@ -29,6 +30,33 @@ static uint64_t hash_of(
 		return text.p ? load_hash_text_for_cluster(load, text) ^ verified_mask
 			      : load_hash_source_for_cluster(load, client);
 	return text.p ? load_hash_text(load, text) ^ verified_mask : load_hash_source(load, client);
+}
+
+static enum middleware_result too_fast(const struct middleware_call *call, uint64_t wait_us)
+{
+	const struct config_request_limit *limit = &call->group->limit;
+
+	call->x->is_blameless =
+		limit->by == LIMIT_BY_HOST; /* other clients may have exhausted the limit */
+	http_respond_too_many(call->x, END_LIMIT_REQUESTS, wait_us);
+	return MIDDLEWARE_RESPONDED;
+}
+
+static enum middleware_result count_locally(const struct middleware_call *call)
+{
+	const struct config_request_limit *limit = &call->group->limit;
+	const struct sources_limit rate = load_rate(&limit->rate);
+	struct loop *loop = call->x->conn->loop;
+	uint32_t slot = http_exchange_generation(call->x)->limit_slots[limit->table];
+	load_sources *table = &loop->load->per_limit[slot];
+	uint64_t hash = hash_of(call->x, limit, call->head), wait_us;
+
+	if (sources_take(load_sources_of(table), hash, loop_now(loop), &rate, &wait_us) ==
+		SOURCES_TOO_FAST)
+		return too_fast(call, wait_us);
+	if (limit->rate.store == LIMIT_CLUSTER)
+		limit_usage_add(loop, table, hash);
+	return MIDDLEWARE_CONTINUE;
 }
 
 /* --- in Redis --- */
@@ -90,21 +118,13 @@ static void key_of(struct http_exchange *x, const struct config_request_limit *l
 	crypto_generichash_final(&state, ret, REDIS_KEY_BYTES);
 }
 
-static enum middleware_result too_fast(const struct middleware_call *call, uint64_t wait_us)
-{
-	const struct config_request_limit *limit = &call->group->limit;
-
-	call->x->is_blameless =
-		limit->by == LIMIT_BY_HOST; /* other clients may have exhausted the limit */
-	http_respond_too_many(call->x, END_LIMIT_REQUESTS, wait_us);
-	return MIDDLEWARE_RESPONDED;
-}
-
 static enum middleware_result redis_unavailable(const struct middleware_call *call)
 {
 	const struct config_request_limit *limit = &call->group->limit;
 
 	counter_add(&call->x->conn->loop->counters->limits_unknown, 1);
+	if (limit->on_failure == ON_FAILURE_COUNT_LOCALLY)
+		return count_locally(call);
 	if (limit->on_failure == ON_FAILURE_ALLOW)
 		return MIDDLEWARE_CONTINUE;
 	return middleware_refuse(call->x, 503, END_LIMIT_UNKNOWN, NULL);
@@ -149,23 +169,6 @@ static void on_cancel(const struct middleware_call *call)
 }
 
 /* --- requests --- */
-
-static enum middleware_result count_locally(const struct middleware_call *call)
-{
-	const struct config_request_limit *limit = &call->group->limit;
-	const struct sources_limit rate = load_rate(&limit->rate);
-	struct loop *loop = call->x->conn->loop;
-	uint32_t slot = http_exchange_generation(call->x)->limit_slots[limit->table];
-	load_sources *table = &loop->load->per_limit[slot];
-	uint64_t hash = hash_of(call->x, limit, call->head), wait_us;
-
-	if (sources_take(load_sources_of(table), hash, loop_now(loop), &rate, &wait_us) ==
-		SOURCES_TOO_FAST)
-		return too_fast(call, wait_us);
-	if (limit->rate.store == LIMIT_CLUSTER)
-		limit_usage_add(loop, table, hash);
-	return MIDDLEWARE_CONTINUE;
-}
 
 static enum middleware_result on_request(const struct middleware_call *call)
 {

@@ -14,7 +14,6 @@ WHOM = r"\b(anyone|everyone|(any|every|all) (local )?(client|program|user|proces
 WEAKENINGS = [
     r"(?<!no effect with )verify = false",
     r"in discovery.docker.insecure_transports",
-    r'on_failure = "allow"',
     r'client_auth = "(optional|off)"',
     r"add [^;]* to tls.client_ca",
     r"lower tls.min_version|extend tls.ciphers",

@@ -2,7 +2,9 @@
 
 import re
 import signal
+import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -49,7 +51,8 @@ def test_one_that_is_gone_is_missed_and_found_again(site):
     assert ask(site, times=11) == ["200"] * 10 + ["429"]
     redis.kill()
     balancer.wait_log(r"warning limits: redis 127\.0\.0\.1:6380 is away: ")
-    assert ask(site, times=11) == ["200"] * 11
+    assert ask(site, times=11) == ["200"] * 10 + ["429"], "the node counts for itself"
+    assert ask(site, "b") == ["200"]
     assert ask(site, path="deny") == ["503"]
     Redis(site)
     balancer.wait_log(r"notice limits: redis 127\.0\.0\.1:6380 is back")
@@ -68,10 +71,45 @@ def test_one_that_hangs_costs_one_timeout_and_no_more(site):
     assert ask(site) == ["200"]
     assert time.monotonic() - begun >= seconds - 0.1
     balancer.wait_log("is away: no answer within redis.timeout")
-    assert ask(site, times=50) == ["200"] * 50
+    assert ask(site, times=50) == ["200"] * 9 + ["429"] * 41, "the request that timed out has counted"
     redis.send(signal.SIGCONT)
     balancer.wait_log("redis .* is back")
     assert ask(site) == ["429"], "it remembers"
+
+
+def test_requests_that_wait_when_it_dies_are_counted_by_the_node(site):
+    redis = Redis(site)
+    balancer = start(site)
+    assert ask(site, "b") == ["200"]
+    redis.ask("client", "pause", "60000", "write")
+    with ThreadPoolExecutor(12) as pool:
+        waiting = [pool.submit(ask, site) for _ in range(12)]
+        wait_until(lambda: balancer.ask("show sess").count("web") >= 12, what="the requests")
+        redis.kill()
+        assert sorted(request.result()[0] for request in waiting) == ["200"] * 10 + ["429"] * 2
+    assert ask(site) == ["429"], "they were counted by their header"
+
+
+def test_the_node_counts_while_it_replies_with_errors(site):
+    redis = Redis(site)
+    balancer = start(site)
+    assert ask(site, "b") == ["200"]
+    redis.ask("config", "set", "maxmemory", "1")
+    assert ask(site, times=11) == ["200"] * 10 + ["429"]
+    balancer.wait_log("is away: .*OOM")
+
+
+@pytest.mark.parametrize("in_limit, in_group", [('on_failure = "allow";', ""), ("", 'on_failure = "allow";')])
+def test_allow_lets_requests_pass_uncounted(site, in_limit, in_group):
+    start(site, listeners=ROUTES.replace('on_failure = "deny";', "").format(limit=LIMIT + in_limit),
+          more=f'redis = {{ address = "127.0.0.1:6380"; {in_group} }};')
+    assert ask(site, times=11) == ["200"] * 11
+
+
+def test_the_printed_configuration_leaves_on_failure_unset(site):
+    balancer = start(site, listeners=ROUTES.replace('on_failure = "deny";', "").format(limit=LIMIT))
+    printed = subprocess.run([AEGISLB, "--print-config", "-f", balancer.conf], capture_output=True, text=True).stdout
+    assert "127.0.0.1:6380" in printed and "on_failure" not in printed
 
 
 def test_one_that_wants_a_password_gets_it(site):
@@ -110,7 +148,7 @@ def test_a_start_without_it_warns_and_counts_when_it_comes(site):
     folder = site.folder / "redis-6380"
     balancer = start(site, address=folder / "redis.sock")
     balancer.wait_log("warning .*redis.sock.*No such file")
-    assert ask(site, times=11) == ["200"] * 11
+    assert ask(site, times=11) == ["200"] * 10 + ["429"]
     Redis(site)
     balancer.wait_log("redis .* is back")
     assert ask(site, times=11) == ["200"] * 10 + ["429"]

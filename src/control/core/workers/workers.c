@@ -196,8 +196,8 @@ void workers_on_redis(struct workers *workers, struct worker_event *r)
 		return;
 	if (away)
 		log_warning("limits",
-			"redis %s; rate-limited routes allow requests or return 503, according to "
-			"on_failure",
+			"redis %s; this node now counts rate limits for itself, except where "
+			"on_failure is set",
 			away);
 	else if (workers->redis_error && workers->process->config->n_redis_limits > 0)
 		log_notice("limits", "redis %s is back", workers->process->config->redis.address);

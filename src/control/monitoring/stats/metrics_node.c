@@ -21,7 +21,7 @@ static void write_redis(struct metrics_writer *w)
 		away = GAUGE(
 			"redis_away", "1 while Redis is unavailable to a rate limit that uses it."),
 		unknown = COUNTER("limits_unknown",
-			"HTTP requests not counted because Redis was unavailable.");
+			"HTTP requests that Redis did not count because it was unavailable.");
 
 	plain(w, &away, workers_sum(w->deps->workers, offsetof(struct counters, redis_away)) > 0);
 	plain(w, &unknown,

@@ -25,7 +25,7 @@ Test(config_redis, defaults_match_the_manual)
 	cr_expect_eq(c->redis.addr.port, 6379);
 	cr_expect_eq(c->redis.timeout_ms, 50);
 	cr_expect_eq(limit_of(c)->rate.store, LIMIT_REDIS);
-	cr_expect_eq(limit_of(c)->on_failure, ON_FAILURE_ALLOW);
+	cr_expect_eq(limit_of(c)->on_failure, ON_FAILURE_COUNT_LOCALLY);
 	cr_expect_eq(c->n_redis_limits, 1);
 	config_free(c);
 }
@@ -67,7 +67,7 @@ Test(config_redis, missing_socket_and_ineffective_keys_get_warnings)
 	case_warnings(
 		"redis = { address = \"/nowhere/r.sock\"; };\n" ROUTE("on_failure = \"deny\";"),
 		"t.conf:1: redis.address: found \"/nowhere/r.sock\": No such file or directory; "
-		"on_failure applies until Redis is available\n"
+		"until Redis is available, each node counts for itself unless on_failure is set\n"
 		"t.conf:3: listeners[0].routes[0].rate_limit.on_failure: has no effect unless "
 		"store is \"redis\"");
 }

@@ -428,4 +428,8 @@ void traefik_middleware(struct traefik_object *o, const struct traefik_context *
 	if (traefik_finish(o) && found != 1)
 		traefik_reject(o, "TYPE", "exactly one type of middleware");
 	describe_refusals(o, ret);
+	if (traefik_section(o, "redirectscheme"))
+		ret->redirect = TRAEFIK_REDIRECT_SCHEME;
+	if (traefik_section(o, "redirectregex"))
+		ret->redirect = TRAEFIK_REDIRECT_REGEX;
 }

@@ -77,6 +77,9 @@ void traefik_retry_merge(struct traefik_retry *into, const struct traefik_retry 
 
 enum { TRAEFIK_401 = 1, TRAEFIK_403 = 2 };
 
+/* Ordered by the requests that may be redirected: none, those with the other scheme, or any. */
+enum traefik_redirect { TRAEFIK_NO_REDIRECT, TRAEFIK_REDIRECT_SCHEME, TRAEFIK_REDIRECT_REGEX };
+
 struct traefik_middleware {
 	const char *keys;	   /* of a named middleware or a TCP route; may be "" */
 	struct traefik_list chain; /* the middleware that a chain consists of */
@@ -84,6 +87,7 @@ struct traefik_middleware {
 	/* TRAEFIK_401 and TRAEFIK_403. authSigninURL and rejectStatusCode become error pages, so they
 	 * also replace the status with which a later middleware refuses. The caller must report that. */
 	unsigned refuses_with, replaces;
+	enum traefik_redirect redirect;
 };
 
 struct traefik_context {

@@ -79,6 +79,10 @@ void config_read_discovery(struct config_reader *r, const config_setting_t *s, v
  * with a warning. */
 void config_add_discovered(struct config_reader *r, const config_setting_t *root);
 
+/* Tests whether a load would make a route, open or closed, for a router with these keys in `when`. It would
+ * not for an invalid host, or for an invalid condition without a host. Returns false if memory is short. */
+bool config_discovered_gets_route(const char *when);
+
 /* Tests for a backend that exists only so that requests can wait. Its container was removed deliberately, or is
  * starting for the first time, so the lack of servers is no fault. */
 bool config_backend_is_only_awaited(const struct config_backend *b);

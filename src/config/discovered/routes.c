@@ -4,6 +4,7 @@
 #include "config/advice.h"
 #include "config/discovered/internal.h"
 #include "config/middleware/settings.h"
+#include "config/reader/parse.h"
 #include "config/routing/keys.h"
 #include "config/routing/nodes.h"
 #include "config/schema/backend.h"
@@ -198,6 +199,15 @@ static enum config_closed_by closed_by_of(const char *stored)
 	return CLOSED_BY_OTHER;
 }
 
+/* Tests whether a route `when`, whose error is `why`, can be added. One bad router must not close every host. */
+static bool has_place(
+	struct adding *a, const config_setting_t *s, struct config_route *route, const char *why)
+{
+	if (!config_route_is_fixed(route) || route->n_names > 1 || route->middleware)
+		return false;
+	return route->n_names > 0 ? route->names[0] && claim(a, s, route) : !why;
+}
+
 static bool read_format_2(struct adding *a, const config_setting_t *s, struct config_route *ret)
 {
 	const char *why;
@@ -208,9 +218,7 @@ static bool read_format_2(struct adding *a, const config_setting_t *s, struct co
 	why = read_route(a, config_member(s, "when"), ret);
 	ret->state = state_of(s);
 	ret->closed_by = closed_by_of(string_of(config_member(s, "closed")));
-	if (!config_route_is_fixed(ret) || ret->n_names > 1 || ret->middleware)
-		return false;
-	if (ret->n_names > 0 ? !ret->names[0] || !claim(a, s, ret) : why != NULL)
+	if (!has_place(a, s, ret, why))
 		return false;
 	if (config_member(s, "container"))
 		ret->container =
@@ -303,4 +311,59 @@ void discovered_add_routes(struct adding *a)
 			config_advise_names(&a->own, a->is_format_1 ? s : config_member(s, "when"),
 				l->tls, route);
 	}
+}
+
+/* --- reading one route in advance --- */
+
+struct preview {
+	struct adding adding;
+	const char *when;
+	struct config_text *text;
+	config_t parsed;
+	bool gets_route;
+};
+
+static void read_preview(void *arg)
+{
+	struct preview *p = arg;
+	struct adding *a = &p->adding;
+	const config_setting_t *s;
+	struct config_route route;
+
+	a->listener = arena_alloc(a->own.arena, sizeof(*a->listener));
+	a->own.config = arena_alloc(a->own.arena, sizeof(*a->own.config));
+	a->own.config->arena = a->own.arena;
+	a->own.text = p->text = config_text_make(CONFIG_DISCOVERED_FILE,
+		arena_printf(a->own.arena, "when = { %srespond = { status = 503; }; };", p->when),
+		a->errors);
+	if (!p->text || !config_parse(p->text, &p->parsed, a->errors))
+		return;
+	s = config_lookup(&p->parsed, "when");
+	p->gets_route = has_place(a, s, &route, read_route(a, s, &route));
+}
+
+bool config_discovered_gets_route(const char *when)
+{
+	struct arena *arena = arena_try_new(), *scratch = arena_try_new();
+	struct config_errors errors = {0};
+	struct preview p = {.when = when,
+		.adding = {.own = {.arena = arena,
+				   .scratch = scratch,
+				   .errors = &errors,
+				   .is_discovery = true},
+			.errors = &errors,
+			.is_quiet = true}};
+	struct config_report discarded;
+
+	if (arena && scratch)
+		config_try(&p.adding.own, read_preview, &p);
+	config_errors_report(&p.adding.trial, &discarded);
+	config_report_release(&discarded);
+	config_errors_report(&errors, &discarded);
+	config_report_release(&discarded);
+	config_parsed_release(&p.parsed);
+	config_text_free(p.text);
+	arena_free(scratch);
+	arena_free(arena);
+	return p.gets_route;
 }

@@ -234,3 +234,26 @@ void chains_build(struct scan *r, struct traefik_list references, struct chain *
 		chain->keys = arena_printf(
 			r->arena, "middleware = %s; ", traefik_quote_list(r->arena, chain->names));
 }
+
+void chains_summarize(struct scan *r, const struct container *c, bool is_tcp,
+	struct traefik_list references, struct chain_summary *summary)
+{
+	for (size_t i = 0; i < references.n && summary->steps <= STEPS_MAX; i++) {
+		const char *reference = references.items[i];
+		const struct definition *d =
+			find(r, c, scan_name_in(r, reference, "docker"), is_tcp);
+		const char *configured = name_in_file(r, reference);
+
+		summary->uses_file |= configured != NULL;
+		if (++summary->steps > STEPS_MAX || configured || !d || d->why) {
+			traefik_append(r->arena, &summary->access_rules,
+				configured ? configured : reference);
+			continue;
+		}
+		if (d->secure.refuses_with || d->secure.replaces)
+			traefik_append(r->arena, &summary->access_rules, d->secure.keys);
+		if (d->secure.redirect > summary->redirect)
+			summary->redirect = d->secure.redirect;
+		chains_summarize(r, c, is_tcp, d->secure.chain, summary);
+	}
+}

@@ -3,6 +3,7 @@
  * Labels are untrusted, because an image can set them. Counts are bounded, and values are
  * escaped. An unsupported router is skipped with a note, and its hosts and paths
  * are "closed": they return 503, so that a wider route cannot serve /admin without its password.
+ * If they are unknown, the routers of its service that lack the password are closed instead.
  * No I/O; any thread. */
 #ifndef CONTROL_ROUTING_DISCOVERY_CONTAINERS_H
 #define CONTROL_ROUTING_DISCOVERY_CONTAINERS_H

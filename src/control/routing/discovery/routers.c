@@ -28,6 +28,12 @@ struct router {
 	const char *then, *middleware, *why;
 	struct containers_backend *backend;
 	struct traefik_list needs, middleware_needs;
+
+	/* Only for ready containers; see close_unprotected(). */
+	struct chain_summary summary;
+	const char *service; /* NULL if it is unknown or only refuses requests */
+	bool may_lack_rule;  /* it has the default rule, and an unknown label may be its own */
+	const char *why_unprotected; /* it lacks the access rules of a lost router */
 };
 
 /* How much of the limits one container uses. */
@@ -276,6 +282,19 @@ static void resolve(struct scan *r, struct traefik_object *o, struct router *rou
 	router->middleware = router->is.is_tcp ? NULL : chain.keys;
 }
 
+static const char *service_of(struct scan *r, const struct router *router)
+{
+	const char *name = router->is.service;
+	const struct service *s =
+		container_service_find(r, router->container, router->is.is_tcp, name);
+
+	if (s)
+		return container_backend_name(r, s->name, s->is_tcp);
+	if (scan_name_in(r, name, "internal"))
+		return text_eq(name, "noop@internal") ? NULL : name;
+	return scan_name_in(r, name, "file");
+}
+
 static void read_router(struct scan *r, struct traefik_object o, struct router *router)
 {
 	const struct container *c = router->container;
@@ -285,6 +304,11 @@ static void read_router(struct scan *r, struct traefik_object o, struct router *
 	traefik_router(&o, scan_default_rule(r, c), &router->is);
 	options = router->is.tls.options;
 	router->rule = traefik_string(&o, "rule");
+	if (container_is_ready(c)) {
+		chains_summarize(r, c, router->is.is_tcp, router->is.middlewares, &router->summary);
+		router->service = service_of(r, router);
+		router->may_lack_rule = !router->rule[0] && o.why;
+	}
 	if (router->is.tls.resolver[0] && !has_acme(&r->out->settings, &router->is))
 		traefik_note(&o, "tls.certresolver",
 			"the listener has no tls.acme, so its certificate files are used");
@@ -458,6 +482,114 @@ static void read_away(struct scan *r, const struct container *c, struct routers 
 		ROUTES_MAX);
 }
 
+/* --- lost routers, which get no route, not even a closed one, for some of their requests --- */
+
+static bool has_listener(const struct config_docker *d, const struct traefik_router *t)
+{
+	for (size_t i = 0; i < d->n_entrypoints; i++) {
+		enum fit fit = fit_of(d, t, &d->entrypoints[i]);
+
+		if (fit == FIT_EXACT || fit == FIT_FALLBACK ||
+			is_unpublished(d, t, &d->entrypoints[i]))
+			return true;
+	}
+	return false;
+}
+
+/* Tests for HOST:PORT beside the same place with HOST, which gets the requests for both. */
+static bool only_adds_port(const struct traefik_rule *rule, const struct traefik_place *place)
+{
+	size_t n = strcspn(place->host, ":");
+
+	for (const struct traefik_place *p = rule->places; p < rule->places + rule->n; p++)
+		if (place->host[n] && strlen(p->host) == n &&
+			strncasecmp(p->host, place->host, n) == 0 &&
+			text_eq(p->path, place->path) && p->exact == place->exact)
+			return true;
+	return false;
+}
+
+/* Returns what the rule of a lost router should be, or NULL if the router is not lost. */
+static const char *why_lost(struct scan *r, const struct router *router)
+{
+	const struct traefik_rule *rule = &router->is.rule;
+
+	if (router->may_lack_rule)
+		return "a rule such as Host(`example.com`)";
+	for (size_t i = 0; i < rule->n; i++) {
+		const struct traefik_place *place = &rule->places[i];
+
+		if (rule->expected && !place->host[0])
+			return rule->expected;
+		if (router->is.is_tcp && !router->is.tls.on && place->host[0])
+			return "HostSNI(`*`) on a router without TLS";
+		if (!only_adds_port(rule, place) &&
+			!config_discovered_gets_route(traefik_rule_keys(r->arena, rule, i)))
+			return "valid host names and conditions";
+	}
+	return rule->n == 0 ? rule->expected : NULL;
+}
+
+/* Tests whether `open` leads to the router's service without all of its access rules. If that service is
+ * unknown, it may be any of the container's. */
+static bool is_way_around(const struct router *open, const struct router *router)
+{
+	struct traefik_list rules = router->summary.access_rules;
+
+	if (open->why || open->why_unprotected || !open->service ||
+		open->is.is_tcp != router->is.is_tcp)
+		return false;
+	if (router->service ? !text_eq(open->service, router->service)
+			    : open->container != router->container)
+		return false;
+	for (size_t i = 0; i < rules.n; i++)
+		if (!containers_list_has(open->summary.access_rules, rules.items[i]))
+			return true;
+	return false;
+}
+
+/* If the router is lost, marks the routers that could serve its requests without its access rules. */
+static void close_unprotected(struct scan *r, struct routers *routers, const struct router *router)
+{
+	struct router *x = routers->all, *end = routers->all + routers->n;
+	const char *expected;
+
+	if (router->summary.access_rules.n == 0 || !has_listener(&r->out->settings, &router->is))
+		return;
+	while (x < end && !is_way_around(x, router))
+		x++;
+	expected = x < end ? why_lost(r, router) : NULL;
+	if (!expected)
+		return;
+	scan_note(r, router->container,
+		"router %s has an unusable rule, so the routers of its service that lack its login "
+		"or "
+		"allow list are closed; correct the label traefik.%s.routers.%s.rule (expected "
+		"%s), and "
+		"recreate the container",
+		router->name, router->is.is_tcp ? "tcp" : "http", router->name, expected);
+	for (; x < end; x++)
+		if (is_way_around(x, router))
+			x->why_unprotected = r->last_note;
+}
+
+/* Tests whether the router may be there only to redirect the listener's requests. Middleware of the file
+ * may be the redirect to a listener with TLS. */
+static bool may_redirect(const struct config_docker *d, const struct router *router,
+	const struct config_entrypoint *e)
+{
+	bool has_tls = false;
+
+	for (size_t i = 0; i < d->n_entrypoints; i++)
+		has_tls |= d->entrypoints[i].tls;
+	if (router->is.is_tcp)
+		return false;
+	if (router->summary.redirect == TRAEFIK_REDIRECT_REGEX)
+		return true;
+	return !e->tls && (router->summary.redirect == TRAEFIK_REDIRECT_SCHEME ||
+				  (router->summary.uses_file && has_tls));
+}
+
 /* --- routes --- */
 
 /* A replica that lacks only its server must not close the others. */
@@ -561,6 +693,12 @@ static bool add_routes(struct scan *r, const struct routers *routers, const stru
 		route.needs = router->needs;
 		route.middleware_needs = router->middleware_needs;
 	}
+	/* Its redirects keep working, and any other request gets 503. */
+	if (router->why_unprotected && may_redirect(&r->out->settings, router, e))
+		route.then = arena_printf(
+			r->arena, "respond = { status = 503; }; %s", router->middleware);
+	else if (router->why_unprotected && fit != FIT_NONE)
+		why = router->why_unprotected;
 	if (fit == FIT_BLOCKS)
 		why = arena_printf(r->arena, "%s: router %s needs a listener with %s",
 			router->container->name, router->name, needed_listener(&router->is));
@@ -613,6 +751,8 @@ void routers_read(struct scan *r)
 		read_container(r, &r->all[i], &routers);
 	for (size_t i = r->n; i < r->n_routed; i++)
 		read_away(r, &r->all[i], &routers);
+	for (size_t i = 0; i < routers.n; i++)
+		close_unprotected(r, &routers, &routers.all[i]);
 	qsort(routers.all, routers.n, sizeof(*routers.all), by_priority);
 	for (size_t i = 0; i < r->out->settings.n_entrypoints; i++)
 		add_entrypoint(r, &routers, &r->out->settings.entrypoints[i]);

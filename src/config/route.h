@@ -130,7 +130,10 @@ struct config_route {
 	struct config_listener_timeouts timeouts;   /* the listener's, with the route's overrides */
 	const struct config_middleware *middleware; /* NULL: none */
 	struct access_list rules; /* of the middleware, the lists above and a refusal */
-	const char *closed;	  /* why a discovered route refuses its clients; may be NULL */
+	bool may_get_rules;	  /* of other routes, for some requests (runtime/access/added.h) */
+	const struct identity_header
+		*unverified; /* the client's are removed (config/access/identity.h) */
+	const char *closed;  /* why a discovered route refuses its clients; may be NULL */
 	enum config_closed_by closed_by; /* the same as a value */
 	/* What discovered.conf says about a route's containers: STOPPING until a list confirms that none
 	 * is ready, and then STOPPED, whatever the reason. All other routes are SERVING. */

@@ -3,6 +3,7 @@
 #include "config/middleware/type.h"
 #include "config/reader/units.h"
 #include "config/routing/nodes.h"
+#include "explain/added_rules.h"
 #include "explain/forwarding.h"
 #include "explain/sample_request.h"
 #include "idna/idna.h"
@@ -386,7 +387,8 @@ static void explain_http(const struct config *c, const struct snapshot *v,
 	explain_pattern(l, q, route, out);
 	explain_hsts(l, route, in.host, out);
 	explain_middleware(c, l, &l->routes[route], out);
-	explain_action(c, &l->routes[route], out);
+	if (explain_added_rules(c, &l->routes[route], &in, out))
+		explain_action(c, &l->routes[route], out);
 }
 
 const char *explain_name(const struct config *c, const char *name, FILE *out)

@@ -45,6 +45,9 @@
 #define CLUE_CORS_LABEL                                                                            \
 	"cors_label" /* the route is a container's; the text is the label's last word */
 
+/* The key of a refusal by the rule of a path that the request spells in another way. failure.detail is its path. */
+#define FAILURE_KEY_SPELLING "paths"
+
 /* What the node knows beyond the cause. It selects more exact advice. Nodes exchange the names. */
 struct failure_clue {
 	char name[16]; /* CLUE_*, or "" */

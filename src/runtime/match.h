@@ -28,7 +28,8 @@ struct match_input {
 	/* The route chosen for an ambiguous request. While it is set, ambiguous tests return
 	 * MATCH_MAYBE. */
 	const struct config_route *chosen;
-	bool skips_away; /* route as if absent containers had no routes */
+	bool skips_away;   /* route as if absent containers had no routes */
+	bool skips_blocks; /* route as if no route refused its requests */
 	/* For reports, which have no real request: a route with this `match_text` meets its condition. */
 	const char *assumed_match;
 	/* Set by route_find() to a container's route whose guard the resulting route would skip. The request

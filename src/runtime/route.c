@@ -101,6 +101,8 @@ static inline int route_among(const struct config_listener *listener, const uint
 
 		if (!has_path(r, path) || config_route_lacks_container(r))
 			continue;
+		if (in->skips_blocks && config_route_refuses(r))
+			continue;
 		if (r->priority <= floor)
 			break;
 		result = meets_condition(r, in, path);

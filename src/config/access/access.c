@@ -164,6 +164,13 @@ bool access_is_restricted(const struct config_route *r)
 	return (r->middleware && r->middleware->protects) || config_route_refuses(r);
 }
 
+bool access_is_block(const struct config_route *r)
+{
+	return config_route_refuses(r) &&
+	       (r->respond.status < 500 || r->closed_by == CLOSED_BY_MIDDLEWARE) &&
+	       (r->path[0] || r->exact || r->match);
+}
+
 const char *access_rule_name(int kind)
 {
 	switch (kind) {

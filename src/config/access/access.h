@@ -12,14 +12,17 @@
  * access_keeps() decides for every caller whether one set has a rule of another. Callers that need different
  * answers name a policy. tests/unit/src/config/access/compare_test.c has a table of those differences.
  *
- * A request takes one route, and meets the rules of that route and its listener. These parts keep it from
- * evading the rules of another route:
+ * A request takes one route, and meets the rules of that route and its listener. It also meets those of a route to
+ * the same servers whose path it spells in another way (lib/http/spellings.h), and a site without a rule keeps
+ * those of the router that it replaces. Such rules are only ever added (runtime/access/added.h). These parts close
+ * the other ways around a rule, and runtime/access applies them to requests:
  *
+ *   identity.h          a header that a login sets is removed on all other routes to the same servers
  *   rewrites.h          a rewritten path that another route protects is refused
  *   protected_routes.h  a container does not get the requests that the file or a member protects
- *   runtime/access      applies those two to requests, and compares rules before a request is forwarded
- *   explain/access      the audit, which reports the remaining ways around a rule when a file loads
- *   removed_rules.h     the rules that a new revision would remove
+ *   table.h             a request is forwarded only to a member that has its rules
+ *
+ * What remains is reported: explain/access audits a file when it loads, and removed_rules.h compares two revisions.
  *
  * Everything here is thread-safe.
  */
@@ -123,6 +126,10 @@ bool access_admits_few(struct access_set s);
 
 /* Tests whether the route itself has a rule other than a limit. This works while the file is being read. */
 bool access_is_restricted(const struct config_route *r);
+
+/* Tests for a 4xx response to some of a host's requests, or for a router that is closed because its middleware
+ * did not load. A refusal for a whole host is a default response, and a 5xx is a maintenance page. */
+bool access_is_block(const struct config_route *r);
 
 /* Returns words such as "an allow list". */
 const char *access_rule_name(int kind);

@@ -1,6 +1,8 @@
 #include "config/access/prepare.h"
 
+#include "config/access/identity.h"
 #include "config/access/listing.h"
+#include "config/access/protected_paths.h"
 #include "config/access/protected_routes.h"
 #include "config/access/rewrites.h"
 #include "config/middleware/type.h"
@@ -182,6 +184,7 @@ static void prepare_listeners(
 			continue;
 		list_routes(c, l, conditions, claims);
 		p->rewrites = rewrites_new(c, scratch, l, servers);
+		p->paths = protected_paths_new(c->arena, scratch, l);
 	}
 }
 
@@ -202,6 +205,7 @@ void access_prepare(struct config_reader *r, const config_setting_t *root)
 	}
 	c->listeners = all;
 	prepare_listeners(c, r->scratch, server_sets_new(c, r->scratch));
+	identity_find_unverified(c, r->scratch);
 	for (size_t i = 0; i < c->n_listeners; i++)
 		if (access[i].rewrites)
 			access[i].refused = rewrites_list_refused(r,

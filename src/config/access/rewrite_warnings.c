@@ -114,7 +114,8 @@ static const struct config_route *search_list(
 	for (const struct route_list *e = route_list_find(&s->rules, scope, span_str(key)); e;
 		e = e->next)
 		if (rewrites_describe(w, host >= 0 ? host : e->host, e->route, &g) &&
-			rewrites_share_servers(w, open, &g) && can_be_refused(s, open, &g))
+			(!g.carrier || server_sets_are_shared(w->servers, open, g.carrier)) &&
+			can_be_refused(s, open, &g))
 			return e->route;
 	return NULL;
 }

@@ -324,17 +324,6 @@ enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct confi
 										: REWRITE_PASSES;
 }
 
-bool rewrites_share_servers(
-	const struct rewrites *w, const struct config_route *open, const struct guarded *g)
-{
-	for (size_t i = 0; g->carrier && i < config_route_n_backends(g->carrier); i++)
-		for (size_t k = 0; k < config_route_n_backends(open); k++)
-			if (server_sets_overlap(&w->servers[config_route_backend(g->carrier, i)],
-				    &w->servers[config_route_backend(open, k)]))
-				return true;
-	return !g->carrier;
-}
-
 /* --- indexes --- */
 
 const struct route_list *route_list_find(

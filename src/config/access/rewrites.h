@@ -79,10 +79,6 @@ enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct confi
 const struct config_route *rewrites_find_carrier(
 	const struct rewrites *w, int host, const char *path);
 
-/* Tests whether the route's servers may be the guarded ones, going by the configured addresses. */
-bool rewrites_share_servers(
-	const struct rewrites *w, const struct config_route *open, const struct guarded *g);
-
 /* Combines a host and a server group, which may be w->n_backends, into a scope of an index. */
 static inline size_t rewrites_scope(const struct rewrites *w, int host, size_t group)
 {

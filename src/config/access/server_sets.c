@@ -114,3 +114,14 @@ bool server_sets_overlap(const struct server_set *a, const struct server_set *b)
 	}
 	return a == b;
 }
+
+bool server_sets_are_shared(
+	const struct server_set *all, const struct config_route *a, const struct config_route *b)
+{
+	for (size_t i = 0; server_sets_backend(a, i) != CONFIG_NO_BACKEND; i++)
+		for (size_t k = 0; server_sets_backend(b, k) != CONFIG_NO_BACKEND; k++)
+			if (server_sets_overlap(&all[server_sets_backend(a, i)],
+				    &all[server_sets_backend(b, k)]))
+				return true;
+	return false;
+}

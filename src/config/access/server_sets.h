@@ -19,6 +19,18 @@ const struct server_set *server_sets_new(const struct config *c, struct arena *s
 
 bool server_sets_overlap(const struct server_set *a, const struct server_set *b);
 
+/* Returns a route's backend number i, or CONFIG_NO_BACKEND after the last. That of a restarting container counts. */
+static inline int server_sets_backend(const struct config_route *r, size_t i)
+{
+	if (i < config_route_n_backends(r))
+		return config_route_backend(r, i);
+	return i == 0 ? (int)r->awaited_backend - 1 : CONFIG_NO_BACKEND;
+}
+
+/* Tests whether two routes have a configured address in common. `all` is the result of server_sets_new(). */
+bool server_sets_are_shared(
+	const struct server_set *all, const struct config_route *a, const struct config_route *b);
+
 /* Tests whether two addresses lead to one server. All usual names of this machine are equal. */
 bool server_address_eq(const struct addr *a, const struct addr *b);
 

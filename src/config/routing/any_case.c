@@ -36,6 +36,7 @@ static bool widen(struct config_reader *r, const config_setting_t *s, struct con
 	bool has_changed = false;
 
 	if (c->kind == CONDITION_PATH && c->test != CONDITION_REGEX) {
+		c->literal = c->value;
 		c->value = expression_of(r->arena, c);
 		c->test = CONDITION_REGEX;
 		c->regex = regex_compile(r->arena, c->value, 0, error);

@@ -35,6 +35,7 @@ struct config_condition {
 	size_t n_children;
 	const char *name;     /* of the header, cookie or query parameter */
 	const char *value;    /* or the source of `regex` */
+	const char *literal;  /* the path that `regex` matches in any case, or NULL */
 	const char *variable; /* the environment variable that supplied `value`, or NULL */
 	const struct regex *regex;
 	struct addr_prefix network;

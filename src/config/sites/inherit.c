@@ -4,11 +4,8 @@
 #include "config/routing/any_case.h"
 #include "config/sites/entries.h"
 #include "config/users.h"
-#include "http/field.h"
 
 #include <string.h>
-
-enum { IDENTITY_HEADERS_MAX = 256 };
 
 /* Returns the route's own group, and creates it if necessary. */
 static struct config_middleware *group_of(struct config_reader *r, struct config_route *route)
@@ -119,65 +116,6 @@ static void inherit_middleware(const struct site *s, size_t i)
 		inherit_named(s, i, of_site->uses[k]);
 }
 
-/* --- identity headers --- */
-
-struct names {
-	const char *all[IDENTITY_HEADERS_MAX];
-	size_t n;
-};
-
-static void add_name(const struct site *s, struct names *names, const char *name)
-{
-	for (size_t i = 0; i < names->n; i++)
-		if (http_field_same(span_str(names->all[i]), span_str(name)))
-			return;
-	if (names->n < IDENTITY_HEADERS_MAX)
-		names->all[names->n++] = name;
-	else
-		config_error(s->reader, site_setting(s, 0), "has more than %d identity headers",
-			IDENTITY_HEADERS_MAX);
-}
-
-static void remove_unverified(const struct site *s, size_t i, const struct names *names)
-{
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
-	size_t n = config_middleware_chain(s->listener, &s->routes[i], chain), n_removed = 0;
-	struct config_header *removed = arena_array(s->reader->arena, names->n, sizeof(*removed));
-	struct config_middleware *m;
-
-	for (size_t k = 0; k < names->n; k++) {
-		bool is_verified = false;
-
-		for (size_t at = 0; at < n; at++)
-			is_verified |= config_is_identity_header(chain[at], names->all[k]);
-		if (!is_verified)
-			removed[n_removed++].name = names->all[k];
-	}
-	if (n_removed == 0)
-		return;
-	m = config_middleware_new(s->reader);
-	m->headers.request_remove = removed;
-	m->headers.n_request_remove = n_removed;
-	use_first(s, i, m);
-}
-
-/* An application that trusts a header on one path usually trusts it on all. */
-static void protect_identity(const struct site *s)
-{
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
-	struct names names = {.n = 0};
-	const char *name;
-
-	for (size_t i = 0; i < s->n; i++)
-		for (size_t k = config_middleware_chain(s->listener, &s->routes[i], chain);
-			k-- > 0;)
-			for (size_t at = 0; (name = config_next_identity_header(chain[k], &at));)
-				add_name(s, &names, name);
-	for (size_t i = 0; i < s->n && names.n > 0; i++)
-		if (config_route_has_backends(&s->routes[i]))
-			remove_unverified(s, i, &names);
-}
-
 /* --- entries --- */
 
 /* A limit does not count on a public entry, which would then open more spellings of its path. */
@@ -270,7 +208,6 @@ static void complete_site(const struct site *s)
 			inherit_middleware(s, i);
 	}
 	site_check_entries(s);
-	protect_identity(s);
 }
 
 /* Steps to the next site. *s starts with `at` and `n` at 0. */

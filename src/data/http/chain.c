@@ -3,7 +3,9 @@
 #include "base/asan.h"
 #include "base/bug.h"
 #include "config/middleware/type.h"
+#include "data/http/respond.h"
 #include "http/bytes.h"
+#include "runtime/access/added.h"
 
 #include <stdalign.h>
 #include <stdlib.h>
@@ -14,6 +16,7 @@ struct borrowed_step {
 	struct http_chain_step step;
 	size_t size;
 	int route;
+	bool is_for_spelling;
 	alignas(max_align_t) uint8_t state[];
 };
 
@@ -28,10 +31,10 @@ struct http_chain_run {
 	const struct http_chain *chain;
 	struct detached_chain *detached; /* holds `chain` after http_chain_detach() */
 	struct borrowed_step *borrowed;
-	size_t n_steps; /* including the borrowed ones */
-	size_t size;	/* of the pooled buffer that holds this struct */
-	size_t entered; /* steps that have seen the request */
-	size_t passed;	/* steps that let it continue, and therefore see the response */
+	size_t n_steps, n_to_login; /* including the borrowed ones */
+	size_t size;		    /* of the pooled buffer that holds this struct */
+	size_t entered;		    /* steps that have seen the request */
+	size_t passed;		    /* steps that let it continue, and therefore see the response */
 	bool suspended, has_error_page, lacks_login;
 	unsigned missed_regexes;
 	struct span received_path;
@@ -156,6 +159,8 @@ static enum middleware_result run_step(struct http_exchange *x, size_t i, struct
 	struct middleware_call call = call_at(x, i);
 
 	call.head = head;
+	if (i >= x->chain->chain->n_steps)
+		x->is_at_other_spelling = borrowed_at(x->chain, i)->is_for_spelling;
 	if (i < x->chain->entered)
 		return hooks->on_resume(&call);
 	x->chain->entered++;
@@ -169,8 +174,9 @@ static enum middleware_result run_steps(struct http_exchange *x, struct span hea
 
 		if (result != MIDDLEWARE_CONTINUE)
 			return result == MIDDLEWARE_SUSPEND ? suspend(x, head) : result;
-		run->lacks_login = run->passed + 1 < run->chain->n_to_login;
+		run->lacks_login = run->passed + 1 < run->n_to_login;
 	}
+	x->is_at_other_spelling = false;
 	return x->request_edits.failed ? out_of_memory(x) : MIDDLEWARE_CONTINUE;
 }
 
@@ -184,8 +190,8 @@ static void poison_red_zones(struct http_chain_run *run)
 		asan_unpoison(run->state + steps[i].state_offset, steps[i].hooks->state_size);
 }
 
-enum middleware_result http_chain_start(
-	struct http_exchange *x, const struct http_chain *chain, struct span head)
+enum middleware_result http_chain_start(struct http_exchange *x, const struct http_chain *chain,
+	const struct added_rules *added, struct span head)
 {
 	size_t need = sizeof(*x->chain) + chain->state_size, size;
 	struct http_chain_run *run =
@@ -196,12 +202,15 @@ enum middleware_result http_chain_start(
 	memset(run, 0, need);
 	run->chain = chain;
 	run->n_steps = chain->n_steps;
+	run->n_to_login = chain->n_to_login;
 	run->size = size;
 	if (ASAN_ENABLED)
 		poison_red_zones(run);
 	run->lacks_login = chain->n_to_login > 0;
 	x->chain = run;
 	x->request_edits.pool = http_conn_pool(x->conn);
+	if (added && middleware_borrow(x, added) != MIDDLEWARE_CONTINUE)
+		return MIDDLEWARE_RESPONDED;
 	for (size_t i = 0; i < chain->n_to_login; i++) {
 		const struct middleware_call call = call_at(x, i);
 
@@ -256,17 +265,21 @@ struct span middleware_received_path(const struct http_exchange *x)
 	return x->chain ? x->chain->received_path : x->request.path;
 }
 
+static void keep_client_path(struct http_chain_run *run, struct span path)
+{
+	if (path.n == 0 || path.n > sizeof(run->client_path))
+		return;
+	run->n_client_path = (uint8_t)path.n;
+	memcpy(run->client_path, path.p, path.n);
+}
+
 bool middleware_set_path(struct http_exchange *x, struct span path)
 {
 	if (path.n == 0 || path.p[0] != '/' || memchr(path.p, '?', path.n) ||
 		!http_is_all(path, HTTP_BYTE_TARGET | HTTP_BYTE_HIGH) ||
 		!save(x, &x->chain->path, path))
 		return false;
-	if (x->chain->received_path.n > 0 &&
-		x->chain->received_path.n <= sizeof(x->chain->client_path)) {
-		x->chain->n_client_path = (uint8_t)x->chain->received_path.n;
-		memcpy(x->chain->client_path, x->chain->received_path.p, x->chain->n_client_path);
-	}
+	keep_client_path(x->chain, x->chain->received_path);
 	if (path.n > x->request.path.n)
 		x->request_edits.added_bytes += (uint32_t)(path.n - x->request.path.n);
 	x->request.path = http_buffer_held(x->chain->path);
@@ -303,44 +316,74 @@ bool middleware_set_host(struct http_exchange *x, struct span authority)
 	return true;
 }
 
-/* Tests whether the request passes this instance anyway, or its route has one of the same type. */
-static bool has_equivalent(const struct http_exchange *x, const struct http_chain_step *step)
-{
-	const struct config_middleware *own =
-		http_exchange_listener(x)->routes[x->route].middleware;
+/* --- rules of other routes --- */
 
-	for (size_t i = 0; own && i <= own->n_uses; i++)
-		if (config_middleware_has(i < own->n_uses ? own->uses[i] : own, step->shared_index))
-			return true;
-	for (size_t i = 0; i < x->chain->n_steps; i++)
-		if (hooks_at(x, i) == step->hooks && step_at(x->chain, i)->group == step->group)
-			return true;
-	return false;
+static enum middleware_result block(const struct middleware_call *call)
+{
+	http_respond_fixed(call->x, call->settings);
+	return MIDDLEWARE_RESPONDED;
 }
 
-bool middleware_borrow_limits(struct http_exchange *x, int route)
+static struct http_chain_step step_of(
+	const struct http_exchange *x, const struct added_rule *added, int route)
 {
-	const struct http_chain *from =
-		http_chain_of(http_exchange_generation(x), x->listener, route);
-	struct borrowed_step **last = &x->chain->borrowed;
+	static const struct middleware_hooks block_hooks = {.on_request = block};
+	const struct http_chain_step *step =
+		http_chain_of(http_exchange_generation(x), x->listener, route)->steps;
 
-	for (size_t i = 0; i < from->n_steps; i++) {
-		const struct http_chain_step *step = &from->steps[i];
-		size_t need = sizeof(**last) + step->hooks->state_size, size;
+	if (!added->rule.group)
+		return (struct http_chain_step){
+			.hooks = &block_hooks, .settings = &added->from->respond};
+	while (step->group != added->rule.group || step->shared_index != added->rule.type)
+		step++;
+	return *step;
+}
 
-		if (config_middleware_types[step->shared_index]->rule_class != ACCESS_LIMIT ||
-			has_equivalent(x, step))
-			continue;
-		while (*last)
-			last = &(*last)->next;
-		*last = buffers_get(http_conn_pool(x->conn), need, &size);
-		if (!*last)
-			return false;
-		**last = (struct borrowed_step){.step = *step, .size = size, .route = route};
-		memset((*last)->state, 0, step->hooks->state_size);
-		x->chain->n_steps++;
-	}
-	return true;
+static enum middleware_result borrow(struct http_exchange *x, const struct added_rule *added)
+{
+	int route = (int)(added->from - http_exchange_listener(x)->routes);
+	struct http_chain_step step = step_of(x, added, route);
+	struct http_chain_run *run = x->chain;
+	struct borrowed_step **last = &run->borrowed;
+	struct middleware_call call;
+	size_t size;
+
+	for (size_t i = 0; i < run->n_steps; i++)
+		if (hooks_at(x, i) == step.hooks && step_at(run, i)->group == step.group)
+			return MIDDLEWARE_CONTINUE;
+	while (*last)
+		last = &(*last)->next;
+	*last = buffers_get(
+		http_conn_pool(x->conn), sizeof(**last) + step.hooks->state_size, &size);
+	if (!*last)
+		return out_of_memory(x);
+	**last = (struct borrowed_step){.step = step,
+		.size = size,
+		.route = route,
+		.is_for_spelling = added->reason == ADDED_FOR_SPELLING};
+	memset((*last)->state, 0, step.hooks->state_size);
+	call = call_at(x, run->n_steps++);
+	if (!step.hooks->on_start)
+		return MIDDLEWARE_CONTINUE;
+	run->n_to_login = run->n_steps;
+	run->lacks_login = true;
+	return step.hooks->on_start(&call);
+}
+
+enum middleware_result middleware_borrow(struct http_exchange *x, const struct added_rules *added)
+{
+	enum middleware_result result = MIDDLEWARE_CONTINUE;
+
+	if (added->n > 0 && x->chain->received_path.n == 0)
+		keep_client_path(x->chain, x->request.path);
+	for (size_t i = 0; i < added->n && result == MIDDLEWARE_CONTINUE; i++)
+		result = borrow(x, &added->all[i]);
+	return result;
+}
+
+struct span http_chain_spelling(const struct http_exchange *x)
+{
+	return span_of(x->chain->client_path, x->chain->n_client_path);
 }
 
 int middleware_route(const struct http_exchange *x)

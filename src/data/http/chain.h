@@ -35,9 +35,10 @@ static inline const struct http_chain *http_chain_of(
 	return &g->chains[listener][route];
 }
 
-/* Runs the request hooks of a chain that is not empty. `head` starts with the request head. */
-enum middleware_result http_chain_start(
-	struct http_exchange *x, const struct http_chain *chain, struct span head);
+/* Runs the request hooks of a chain, and then the `added` rules, which may be NULL. `head` starts with the request
+ * head. */
+enum middleware_result http_chain_start(struct http_exchange *x, const struct http_chain *chain,
+	const struct added_rules *added, struct span head);
 
 /* The remaining functions require x->chain. */
 
@@ -67,6 +68,10 @@ bool http_chain_detach(struct http_exchange *x);
 
 /* Cancels the request if it is suspended, and releases all middleware state. */
 void http_chain_end(struct http_exchange *x);
+
+/* Returns the client's path while x->is_at_other_spelling, even after the request head is gone. A very long one is
+ * empty. */
+struct span http_chain_spelling(const struct http_exchange *x);
 
 /* Gets the path as the client sent it, even after the request head is gone. A very long one is empty. Returns
  * false if no middleware has changed the path. */

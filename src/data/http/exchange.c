@@ -1,6 +1,7 @@
 #include "data/http/exchange.h"
 
 #include "base/asan.h"
+#include "config/access/identity.h"
 #include "config/routing/addr_set.h"
 #include "config/routing/nodes.h"
 #include "config/sites/fallback.h"
@@ -19,6 +20,7 @@
 #include "data/io/loop.h"
 #include "data/io/tls.h"
 #include "http/bytes.h"
+#include "runtime/access/added.h"
 #include "runtime/forwarding/choice.h"
 #include "runtime/forwarding/table.h"
 #include "runtime/route.h"
@@ -401,6 +403,26 @@ static bool admit_again(struct http_exchange *x, struct span bytes)
 	return false;
 }
 
+/* Starts the middleware of a route that the logins or the rules of other routes affect. */
+static __attribute__((noinline)) enum middleware_result start_with_others(
+	struct http_exchange *x, const struct http_chain *chain, const struct match_input *in)
+{
+	const struct config_route *r = &in->listener->routes[x->route];
+	struct added_rules added;
+
+	x->request_edits.pool = http_conn_pool(x->conn);
+	for (const struct identity_header *h = r->unverified; h; h = h->next)
+		http_edits_drop_received(&x->request_edits, span_str(h->name));
+	added_rules_find(&added, r, in);
+	if (added.has_failed)
+		return middleware_refuse(x, 400, END_REQUEST_MALFORMED,
+			"the path is ambiguous, or exceeds the match limit of a regular "
+			"expression");
+	return chain->n_steps + added.n > 0 || r->unverified
+		       ? http_chain_start(x, chain, &added, in->bytes)
+		       : MIDDLEWARE_CONTINUE;
+}
+
 /* Returns true if the request has moved to another listener, and must be routed again. */
 static bool route_on_listener(struct http_exchange *x, struct span bytes)
 {
@@ -450,8 +472,14 @@ static bool route_on_listener(struct http_exchange *x, struct span bytes)
 	x->route = (int16_t)found;
 	x->extra_slashes = (uint16_t)skip;
 	chain = http_chain_of(http_exchange_generation(x), x->listener, found);
-	dispatch(x, chain->n_steps > 0 ? http_chain_start(x, chain, bytes) : MIDDLEWARE_CONTINUE,
-		bytes);
+	if (found >= 0 &&
+		(in.listener->routes[found].may_get_rules || in.listener->routes[found].unverified))
+		dispatch(x, start_with_others(x, chain, &in), bytes);
+	else
+		dispatch(x,
+			chain->n_steps > 0 ? http_chain_start(x, chain, NULL, bytes)
+					   : MIDDLEWARE_CONTINUE,
+			bytes);
 	return false;
 }
 
@@ -561,7 +589,7 @@ void http_exchange_undo_middleware(struct http_exchange *x)
 	x->request_edits = (struct http_edits){0};
 	x->server_host = span_of(NULL, 0);
 	x->auth_backend = x->auth_status = 0;
-	x->path_stripped = x->is_blameless = false;
+	x->path_stripped = x->is_blameless = x->is_at_other_spelling = false;
 	parse_again(x); /* a rewritten path was in the chain */
 }
 

@@ -112,7 +112,8 @@ struct http_exchange {
 		auth_backend; /* 1 + that of the forward_auth service that has not admitted the request */
 	uint16_t auth_status; /* from that service; 0: none */
 	bool is_auth_request; /* to a forward_auth service */
-	bool is_blameless;    /* auto_ban must not count the response */
+	bool is_at_other_spelling; /* the running or refusing rule is that of another spelling of the path */
+	bool is_blameless; /* auto_ban must not count the response */
 
 	/* Timeouts */
 	enum http_phase phase;

@@ -1,6 +1,7 @@
 #include "data/http/failure.h"
 
 #include "config/middleware/settings.h"
+#include "data/http/chain.h"
 #include "data/io/loop.h"
 #include "http/status.h"
 
@@ -22,10 +23,19 @@ static bool has_given_up(struct http_exchange *x)
 	       mono_diff_us(x->active, loop_now(x->conn->loop)) >= GAVE_UP_MS * 1000;
 }
 
+static bool is_refused_spelling(const struct http_exchange *x)
+{
+	return x->is_at_other_spelling && x->chain && x->status != 0 &&
+	       (x->reason == END_ANSWERED || x->reason == END_UNAUTHORIZED ||
+		       x->reason == END_SOURCE_REFUSED);
+}
+
 static bool has_failed(struct http_exchange *x, const struct config_route *route)
 {
 	if (x->conn->is_check)
 		return false;
+	if (is_refused_spelling(x)) /* even by a redirect to a login page, which breaks a script */
+		return true;
 	if (x->conn->hop && x->status == 503 && x->bytes_out < SIGNAL_BYTES)
 		return false; /* returned to the member, which may find another server */
 	switch (x->reason) {
@@ -124,6 +134,21 @@ static void describe_auth(
 	}
 }
 
+/* The advice has the path as a line to copy, so an unusual one is left out. */
+static void describe_spelling(
+	const struct http_exchange *x, struct failure_facts *facts, char *buf, size_t size)
+{
+	struct span path = http_chain_spelling(x);
+
+	facts->key = FAILURE_KEY_SPELLING;
+	facts->blamed = 0;
+	facts->detail = path.n > 0 && path.n < size && !memchr(path.p, '"', path.n) &&
+					!memchr(path.p, '\\', path.n)
+				? redact_quote(&http_exchange_generation(x)->config->secrets, path,
+					  buf, size)
+				: "/...";
+}
+
 /* A login service that fails gets one alert, however many sites use it. */
 static uint32_t blamed_backend(const struct http_exchange *x, const struct config_route *route)
 {
@@ -178,6 +203,8 @@ void http_failure_of_exchange(struct http_exchange *x)
 	facts.peer = &x->conn->client;
 	facts.forwarding_header = x->is_request ? forwarding_header(&x->head) : NULL;
 	find_key(x, &facts);
+	if (is_refused_spelling(x))
+		describe_spelling(x, &facts, url, sizeof(url));
 	failure_report_add(x->conn->loop, &facts);
 }
 

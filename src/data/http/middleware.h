@@ -10,6 +10,7 @@
 #include "data/http/exchange.h"
 #include "http/reply.h"
 
+struct added_rules;
 struct verifier;
 
 /* A request that stays suspended this long gets 503. */
@@ -124,9 +125,9 @@ void middleware_count_regex(struct http_exchange *x, bool has_matched);
 /* Returns the number of misses since the last match. */
 unsigned middleware_missed_regexes(const struct http_exchange *x);
 
-/* Appends another route's limits to this request's chain, except for the types that its own route
- * has. Call it from on_request. Returns false if memory is short. */
-bool middleware_borrow_limits(struct http_exchange *x, int route);
+/* Appends rules of other routes to this request's chain, unless it has them. Call it from on_request, and return
+ * its result. */
+enum middleware_result middleware_borrow(struct http_exchange *x, const struct added_rules *added);
 
 /* Returns the route that the running request hook belongs to: x->route, unless it is borrowed. */
 int middleware_route(const struct http_exchange *x);

@@ -9,8 +9,8 @@ static enum middleware_result on_response(
 	struct http_exchange *x = call->x;
 
 	/* A listener and its route may have equal rules, which share a counter. */
-	if (x->is_blameless || x->spread.is_received || x->counted_by_rule == rule->id ||
-		!config_auto_ban_counts(rule, response->status))
+	if (x->is_blameless || x->is_at_other_spelling || x->spread.is_received ||
+		x->counted_by_rule == rule->id || !config_auto_ban_counts(rule, response->status))
 		return MIDDLEWARE_CONTINUE;
 	x->counted_by_rule = rule->id;
 	offenses_add(x->conn->loop, rule, &x->client);

@@ -226,7 +226,10 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	uint8_t buf[HTTP_BASIC_MAX];
 	struct span user = {0}, password;
 
-	if (!auth->forward)
+	/* The login of another route leaves in place what the request's own route has set. */
+	if (!auth->forward && middleware_route(call->x) != call->x->route)
+		http_edits_drop_received(&call->x->request_edits, span_str("Authorization"));
+	else if (!auth->forward)
 		http_edits_remove(&call->x->request_edits, span_str("Authorization"));
 	if (http_basic_parse(authorization(call->x, call->head), buf, &user, &password) &&
 		password.n < VERIFY_PASSWORD_MAX) {

@@ -62,36 +62,20 @@ static bool has_path(const struct http_exchange *x)
 	return x->request.path.p[0] == '/'; /* not OPTIONS * */
 }
 
-/* Applies the guards of the routes that the rewritten path belongs to. */
-static enum middleware_result check_guards(struct http_exchange *x, struct span head)
+/* Applies the rules of the routes that the rewritten path belongs to. */
+static enum middleware_result check_rules(struct http_exchange *x, struct span head)
 {
-	struct http_authority a = x->request.host;
-	char local[ADDR_TEXT_MAX], normal[HOSTNAME_SIZE];
-	struct rewritten_limits limits;
-	struct match_input in = {.host = a.host,
-		.request = &x->request,
-		.head = &x->head,
-		.bytes = head,
-		.client = &x->client,
-		.snapshot = loop_snapshot(x->conn->loop),
-		.generation = http_exchange_generation(x),
-		.peer = &x->conn->client};
+	char normal[HOSTNAME_SIZE];
+	struct match_input in = http_exchange_match_input(x, &x->request, normal);
+	struct added_rules added;
 
-	if (a.host.n == 0)
-		http_authority_parse(http_origin_default_host(x->conn, local), &a);
-	if (!x->request.host.is_normal) {
-		int n = hostname_normalize(a.host, normal);
-
-		in.host = span_of(normal, n > 0 ? (size_t)n : 0);
-	}
-	if (rewritten_evades_rule(http_exchange_listener(x), x->route, middleware_missed_regexes(x),
-		    &in, &limits))
+	in.head = &x->head;
+	in.bytes = head;
+	if (rewritten_evades_rule(
+		    http_exchange_listener(x), x->route, middleware_missed_regexes(x), &in, &added))
 		return middleware_refuse(x, 403, END_REWRITE_REFUSED,
 			"the rewritten path is protected by another route");
-	for (size_t i = 0; i < limits.n; i++)
-		if (!middleware_borrow_limits(x, limits.routes[i]))
-			return out_of_memory(x);
-	return MIDDLEWARE_CONTINUE;
+	return middleware_borrow(x, &added);
 }
 
 static enum middleware_result rewrite(const struct middleware_call *call)
@@ -109,7 +93,7 @@ static enum middleware_result rewrite(const struct middleware_call *call)
 		return MIDDLEWARE_RESPONDED;
 	if (rewritten_needs_check(http_exchange_listener(x), x->route, call->group) &&
 		!span_eq(x->request.path, middleware_received_path(x)))
-		return check_guards(x, call->head);
+		return check_rules(x, call->head);
 	return MIDDLEWARE_CONTINUE;
 }
 

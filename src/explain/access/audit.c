@@ -202,11 +202,9 @@ static void search_file(struct audit *s)
 			check_proxies(s, w, check_lists);
 	}
 	audit_find_bypasses(s);
-	audit_find_forgeries(s);
 	/* These are only warnings, so they come last and cannot use up the work that finds an error. */
 	for (struct route_ref w = {0}; audit_next(s->config, &w);) {
 		check_proxies(s, w, check_condition);
-		audit_check_slash(s, w);
 		audit_check_ipv6(s, w);
 	}
 }

@@ -160,12 +160,10 @@ static const char *sent_path(struct audit *s, struct route_ref w, const char *pa
 static bool is_refused_after_rewrite(struct audit *s, struct route_ref w)
 {
 	struct match_input in = sample_input(s->sample, w.listener);
-	struct http_request request = s->sample->request;
 	struct config_listener own = sample_listener(s->sample, w.listener);
 	struct listener_access protection = *own.access;
-	struct rewritten_limits limits;
+	struct added_rules limits;
 	struct rewrites rewrites;
-	unsigned missed;
 
 	if (!audit_reach_of(w))
 		return false;
@@ -173,11 +171,18 @@ static bool is_refused_after_rewrite(struct audit *s, struct route_ref w)
 	rewrites.listener = &own;
 	protection.rewrites = &rewrites;
 	own.access = &protection;
-	request.path = span_str(
-		rewrites_apply(s->scratch, w.listener, w.route, s->sample->target, &missed));
-	in.request = &request;
-	return !span_eq(request.path, s->sample->request.path) &&
-	       rewritten_evades_rule(&own, (int)(w.route - own.routes), missed, &in, &limits);
+	return rewritten_predict(s->scratch, &own, (int)(w.route - own.routes), &in, &limits);
+}
+
+static bool keeps_rules(const struct pair *p)
+{
+	struct match_input in = sample_input(p->audit->sample, p->open.listener);
+	struct added_rules added;
+
+	if (!audit_is_router(p->restricted))
+		return false;
+	added_rules_find(&added, p->open.route, &in);
+	return added_rules_have(&added, p->restricted.route);
 }
 
 /* Reports the current request, which takes the open route, if it gets past the guard. */
@@ -185,7 +190,8 @@ static bool gets_through(const struct pair *p, enum detour detour)
 {
 	int evaded = audit_evaded(p->restricted, p->open, &p->audit->sample->client);
 
-	if (evaded == ACCESS_NOTHING || is_refused_after_rewrite(p->audit, p->open))
+	if (evaded == ACCESS_NOTHING || keeps_rules(p) ||
+		is_refused_after_rewrite(p->audit, p->open))
 		return false;
 	if (p->audit->sample->sees_containers &&
 		audit_labels_intend(p->audit, p->restricted, p->open, p->host))

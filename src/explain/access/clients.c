@@ -8,18 +8,11 @@
 
 enum { NETWORKS_TRIED = 16 };
 
-/* A refusal for a whole host is a default response, and a 5xx is a maintenance page. */
-static bool is_block(const struct config_route *r)
-{
-	return config_route_refuses(r) && r->respond.status < 500 &&
-	       (r->path[0] || r->exact || r->match);
-}
-
 bool audit_is_restricted(struct route_ref w)
 {
 	const struct config_middleware *of_listener = w.listener->middleware;
 
-	return is_block(w.route) || (w.route->middleware && w.route->middleware->protects) ||
+	return access_is_block(w.route) || (w.route->middleware && w.route->middleware->protects) ||
 	       (of_listener && of_listener->protects);
 }
 
@@ -121,7 +114,7 @@ static int evaded(const struct attempt *a)
 	if (!audit_admits(a->open, a->client))
 		return ACCESS_NOTHING;
 	/* A block with an exception for some clients is another way to write a login or an address list. */
-	if (is_block(a->restricted.route) &&
+	if (access_is_block(a->restricted.route) &&
 		config_route_site(a->open.route) != a->restricted.route &&
 		!(is_exception(a->restricted, a->open) &&
 			(access_restricts(audit_rules(a->open), ACCESS_LOGIN) == ACCESS_YES ||
@@ -198,14 +191,8 @@ bool audit_find_evader(struct route_ref restricted, struct route_ref open, struc
 	audit_clients_of_lists(&clients, restricted, ANNOUNCED_RULE_DENY, NETWORKS_TRIED);
 	for (size_t i = 0; i < clients.n; i++) {
 		*ret = clients.all[i];
-		if (restricted.route ? audit_evaded(restricted, open, ret) != ACCESS_NOTHING
-				     : audit_admits(open, ret))
+		if (audit_evaded(restricted, open, ret) != ACCESS_NOTHING)
 			return true;
 	}
 	return false;
-}
-
-bool audit_find_client(struct route_ref w, struct addr *ret)
-{
-	return audit_find_evader((struct route_ref){w.listener, NULL}, w, ret);
 }

@@ -103,9 +103,6 @@ bool audit_admits(struct route_ref w, const struct addr *client);
 /* Tests whether the route has the same login as `rule`, or the very same list. */
 enum access_answer audit_includes(struct route_ref w, const struct access_rule *rule);
 
-/* Finds an address that the route admits, if possible sample_stranger. */
-bool audit_find_client(struct route_ref w, struct addr *ret);
-
 /* Tests whether a listener keeps strangers from a host, whatever the route. */
 bool audit_listener_is_closed(const struct config_listener *l, const char *host);
 
@@ -135,10 +132,7 @@ void audit_clients_of_lists(
 /* Samples the networks that a condition tests. `c` may be NULL. */
 void audit_clients_of_condition(struct clients *to, const struct config_condition *c);
 
-/* --- gaps.c --- */
-
-/* Lists a guard on "/admin/" if "/admin" reaches the same servers without it. */
-void audit_check_slash(struct audit *s, struct route_ref restricted);
+/* --- ipv6.c --- */
 
 /* Lists a route that denies all of IPv4, and admits IPv6. */
 void audit_check_ipv6(struct audit *s, struct route_ref w);
@@ -210,10 +204,5 @@ void audit_find_in_labels(struct audit *s, const struct config_listener *l);
  * serve the pattern `host` on one listener. Returns whether it has listed the site. */
 bool audit_check_override(
 	struct audit *s, struct route_ref router, struct route_ref site, const char *host);
-
-/* --- identity.c --- */
-
-/* Lists the routes that pass a visitor's own identity header to servers that trust it. */
-void audit_find_forgeries(struct audit *s);
 
 #endif

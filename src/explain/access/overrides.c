@@ -2,6 +2,7 @@
 #include "explain/access/internal.h"
 
 #include "config/discovery.h"
+#include "runtime/access/added.h"
 
 /* --- middleware --- */
 
@@ -21,11 +22,17 @@ static const char *ignored_middleware(
 	struct audit *s, struct route_ref router, struct route_ref site)
 {
 	struct access_comparison c = {audit_rules(site), audit_rules(router), ACCESS_AS_STRICT, 0};
+	struct match_input in = sample_input(s->sample, site.listener);
+	bool is_kept = access_keeps_router(site.route, router.route, &in);
 	struct access_rule rule;
 	const char *list = "";
 
 	for (size_t at = 0; access_next(&c.want, &at, &rule);)
-		if (rule.group && access_keeps(&c, &rule) != ACCESS_YES)
+		if (rule.group &&
+			!(is_kept && rule.rule_class != ACCESS_LIMIT &&
+				!access_has(access_of_route(site.route),
+					(enum announced_rule)rule.kind)) &&
+			access_keeps(&c, &rule) != ACCESS_YES)
 			list = arena_printf(s->scratch, "%s, middleware \"%s\" (%s)", list,
 				label_of(s, rule.group), access_rule_name(rule.kind));
 	audit_spend(s, c.steps * WORK_LOOK);
@@ -100,15 +107,6 @@ static bool evades_client_rule(
 
 /* --- reports --- */
 
-/* Tests whether the site is for all of the router's requests, and not an exception for some. */
-static bool covers(const struct config_route *site, const struct config_route *router)
-{
-	size_t n = strlen(site->path) - text_ends(site->path, "/");
-
-	return strncmp(site->path, router->path, n) == 0 && (!site->exact || router->exact) &&
-	       (!site->match || router->match);
-}
-
 static void add_override(struct audit *s, struct route_ref router, struct route_ref site,
 	const char *host, const char *ignored, const char *fix)
 {
@@ -132,7 +130,8 @@ bool audit_check_override(
 	if (site.route->is_public || !config_route_has_backends(site.route) ||
 		strncasecmp(a, b, strnlen(a, strlen(b))) != 0)
 		return false;
-	is_replaced = covers(site.route, router.route) && takes_requests(s, router, site, plan);
+	is_replaced = access_covers_router(site.route, router.route) &&
+		      takes_requests(s, router, site, plan);
 	if (is_replaced && drops_unknown_guard(router, site)) {
 		add_override(s, router, site, host,
 			"middleware that cannot be applied and may be an access rule",

@@ -2,6 +2,7 @@
 
 #include "config/access/listing.h"
 #include "config/access/prepare.h"
+#include "runtime/access/added.h"
 #include "runtime/route.h"
 #include "runtime/snapshot.h"
 
@@ -89,7 +90,7 @@ enum route_test member_rules_has_condition(void *condition, const struct announc
 
 /* Looks up a typical request of one of this node's routes in both tables. A member that guards it too
  * refuses the rewritten requests itself. `rewriting` is the protection of its rewriting route. */
-static bool lacks_guards_of(struct announced_route route, struct span host,
+static bool lacks_rules_of(struct announced_route route, struct span host,
 	const struct route_table *ours, const struct route_table *theirs,
 	struct access_set rewriting)
 {
@@ -113,14 +114,14 @@ static bool lacks_guards_of(struct announced_route route, struct span host,
 }
 
 /* An error response for all remaining paths is a default, and no guard. */
-static bool may_guard(const struct config_route *r)
+static bool may_protect(const struct config_route *r)
 {
 	if (config_route_lacks_container(r))
 		return false;
 	return config_route_refuses(r) ? r->path[0] || r->match : r->middleware != NULL;
 }
 
-static bool lacks_guards_of_host(const struct own_request *own, const struct route_table *ours,
+static bool lacks_rules_of_host(const struct own_request *own, const struct route_table *ours,
 	const struct route_table *theirs, struct access_set rewriting)
 {
 	const struct config_listener *l = own->listener;
@@ -130,8 +131,8 @@ static bool lacks_guards_of_host(const struct own_request *own, const struct rou
 		for (size_t i = 0; i < l->hosts[at].n_routes; i++) {
 			size_t route = l->hosts[at].routes[i];
 
-			if (may_guard(&l->routes[route]) &&
-				(!ours || lacks_guards_of(route_listing_entry(l, route),
+			if (may_protect(&l->routes[route]) &&
+				(!ours || lacks_rules_of(route_listing_entry(l, route),
 						  own->in->host, ours, theirs, rewriting)))
 				return true;
 		}
@@ -144,7 +145,28 @@ bool member_rules_rewrite_may_evade(const struct route_table *ours,
 {
 	for (size_t i = 0; i < found->n; i++)
 		if (found->all[i]->flags & ANNOUNCED_REWRITES &&
-			lacks_guards_of_host(own, ours, theirs, route_candidate_rules(found, i)))
+			lacks_rules_of_host(own, ours, theirs, route_candidate_rules(found, i)))
 			return true;
 	return false;
+}
+
+bool member_rules_lack_spelling(const struct route_table *ours, const struct route_table *theirs,
+	const struct route_candidates *found, const struct own_request *own)
+{
+	const struct config_listener *l = own->listener;
+	struct match_input in = *own->in;
+	struct added_rules added;
+
+	if (!own->route || !own->route->may_get_rules)
+		return false;
+	in.listener = l;
+	added_rules_find(&added, own->route, &in);
+	for (size_t i = 0; i < added.n; i++)
+		for (size_t k = 0; added.all[i].reason == ADDED_FOR_SPELLING && k < found->n; k++)
+			if (!ours ||
+				lacks_rules_of(route_listing_entry(
+						       l, (size_t)(added.all[i].from - l->routes)),
+					in.host, ours, theirs, route_candidate_rules(found, k)))
+				return true;
+	return added.has_failed;
 }

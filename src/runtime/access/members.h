@@ -30,6 +30,10 @@ bool member_rules_rewrite_may_evade(const struct route_table *ours,
 	const struct route_table *theirs, const struct route_candidates *found,
 	const struct own_request *own);
 
+/* Tests whether the request spells a protected path in another way, and the member lacks the rules of that path. */
+bool member_rules_lack_spelling(const struct route_table *ours, const struct route_table *theirs,
+	const struct route_candidates *found, const struct own_request *own);
+
 /* The argument of member_rules_test(). */
 struct member_rules_probe {
 	const struct config_listener *listener;

@@ -2,13 +2,9 @@
 
 #include "config/access/prepare.h"
 #include "config/access/rewrites.h"
-#include "config/access/server_sets.h"
 #include "http/path.h"
 #include "http/readings.h"
 #include "runtime/route.h"
-#include "runtime/snapshot.h"
-
-enum { SERVER_PAIRS_MAX = 1024 };
 
 struct check {
 	const struct rewrites *rewrites;
@@ -16,8 +12,9 @@ struct check {
 	struct match_input *in;
 	int host;
 	struct span path; /* as rewritten, without the listener's prefix */
-	struct rewritten_limits *limits;
+	struct added_rules *added;
 	const struct reach *reach;
+	const struct spelling_search *spelled; /* NULL while the path itself is checked */
 };
 
 bool rewritten_needs_check(
@@ -28,45 +25,17 @@ bool rewritten_needs_check(
 	return w && route >= 0 && w->reaches[route].is_rewritten && w->reaches[route].last == group;
 }
 
-static const struct snapshot_backend *servers_of(const struct match_input *in, int backend)
+/* Tests whether the rules of `g` leave out the rewritten path, although it is a spelling of `path`. */
+static bool is_exception(const struct check *c, const struct guarded *g, struct span path)
 {
-	uint16_t slot = generation_backend_slot(in->generation, backend);
+	const struct config_listener *l = c->rewrites->listener;
+	int taker;
 
-	return slot < in->snapshot->n_backends ? &in->snapshot->backends[slot] : NULL;
-}
-
-static bool overlap(const struct snapshot_backend *a, const struct snapshot_backend *b)
-{
-	for (size_t i = 0; a && b && i < a->n_servers * b->n_servers && i < SERVER_PAIRS_MAX; i++)
-		if (server_address_eq(
-			    &a->servers[i / b->n_servers].addr, &b->servers[i % b->n_servers].addr))
-			return true;
-	return false;
-}
-
-/* The current addresses also cover host names, members and servers that were added at runtime. */
-static bool shares_servers(const struct check *c, const struct guarded *g)
-{
-	if (rewrites_share_servers(c->rewrites, c->route, g))
-		return true;
-	for (size_t i = 0; c->in->snapshot && i < config_route_n_backends(c->route); i++)
-		for (size_t k = 0; k < config_route_n_backends(g->carrier); k++)
-			if (overlap(servers_of(c->in, config_route_backend(c->route, i)),
-				    servers_of(c->in, config_route_backend(g->carrier, k))))
-				return true;
-	return false;
-}
-
-/* Returns false if the list is full. */
-static bool add_limits(struct rewritten_limits *limits, int route)
-{
-	for (size_t i = 0; i < limits->n; i++)
-		if (limits->routes[i] == route)
-			return true;
-	if (limits->n == REWRITTEN_LIMITS_MAX)
-		return false;
-	limits->routes[limits->n++] = route;
-	return true;
+	if (g->is_moved)
+		return !g->path[0] && !g->route->match;
+	taker = route_reading(l, c->in, c->spelled->path);
+	return spellings_is_exception(
+		c->spelled, taker >= 0 ? &l->routes[taker] : NULL, g->route, path);
 }
 
 /* Routes the path that a client would request to reach the same resource, through `carrier` or else
@@ -86,16 +55,21 @@ static bool is_guarded(const struct check *c, struct span path, const struct con
 		carrier != (g.is_moved ? g.carrier : NULL))
 		return false;
 	verdict = rewrites_judge(c->rewrites, c->route, c->reach, &g, c->path);
-	if (verdict == REWRITE_PASSES || !shares_servers(c, &g))
+	if (verdict == REWRITE_PASSES ||
+		(g.carrier && !access_share_servers(c->route, g.carrier, c->in)))
 		return false;
-	return verdict == REWRITE_REFUSED || !add_limits(c->limits, found);
+	if (!c->spelled && verdict == REWRITE_LIMITED)
+		added_rules_put(c->added, c->route, g.route, ADDED_FOR_REWRITE, c->in);
+	if (c->spelled && verdict == REWRITE_REFUSED && !is_exception(c, &g, path))
+		added_rules_put(c->added, c->route, g.route, ADDED_FOR_SPELLING, c->in);
+	return !c->spelled && verdict == REWRITE_REFUSED;
 }
 
 static bool is_guarded_through(
 	const struct check *c, struct span path, const struct route_list *list)
 {
 	const struct rewrites *w = c->rewrites;
-	uint8_t buf[HTTP_HEAD_MAX + ANNOUNCED_PATH_MAX + 1];
+	uint8_t buf[HTTP_HEAD_MAX + 3 * ANNOUNCED_PATH_MAX + 1];
 
 	for (; list; list = list->next) {
 		struct span start =
@@ -140,16 +114,34 @@ static struct span without_added(const struct rewrites *w, struct span path)
 	return path.n > added.n ? span_of(path.p + added.n, path.n - added.n) : span_str("/");
 }
 
-static bool check_reading(const struct check *c, struct span path)
+static bool check_path(const struct check *c, struct span path)
 {
 	const struct rewrites *w = c->rewrites;
 
-	path = without_added(w, path);
 	for (size_t i = 0; w->moved.used > 0 && i < config_route_n_backends(c->route); i++)
 		if (is_guarded_elsewhere(
 			    c, path, w->servers[config_route_backend(c->route, i)].group))
 			return true;
 	return is_guarded(c, path, NULL);
+}
+
+static void check_spelling(const struct spelling_search *s, struct span spelling)
+{
+	struct check c = *(const struct check *)s->arg;
+
+	c.spelled = s;
+	s->to->has_failed |= check_path(&c, spelling);
+}
+
+static bool check_reading(const struct check *c, struct span path)
+{
+	struct spelling_search s = {
+		c->added, c->route, c->in, without_added(c->rewrites, path), check_spelling, c};
+
+	if (check_path(c, s.path))
+		return true;
+	spellings_search(&s);
+	return c->added->has_failed;
 }
 
 static __attribute__((noinline)) bool check_readings(const struct check *c, struct span path)
@@ -165,16 +157,37 @@ static __attribute__((noinline)) bool check_readings(const struct check *c, stru
 }
 
 bool rewritten_evades_rule(const struct config_listener *l, int route, unsigned missed_regexes,
-	struct match_input *in, struct rewritten_limits *ret)
+	struct match_input *in, struct added_rules *ret)
 {
 	const struct rewrites *w = l->access->rewrites;
 	struct span path = in->request->path;
 	struct check c = {w, &l->routes[route], in, hostmatch_find(l->match, in->host),
-		without_added(w, path), ret, &w->reaches[route]};
+		without_added(w, path), ret, &w->reaches[route], NULL};
 
 	for (; missed_regexes > 0 && c.reach->unmatched; missed_regexes--)
 		c.reach = c.reach->unmatched;
 	ret->n = 0;
+	ret->has_failed = false;
 	in->listener = l;
 	return http_path_is_plain(path) ? check_reading(&c, path) : check_readings(&c, path);
+}
+
+bool rewritten_predict(struct arena *arena, const struct config_listener *l, int route,
+	const struct match_input *in, struct added_rules *ret)
+{
+	const struct rewrites *w = l->access->rewrites;
+	struct http_request request = *in->request;
+	struct match_input after = *in;
+	unsigned missed;
+
+	ret->n = 0;
+	if (!w || !w->reaches[route].is_rewritten || request.path.n == 0)
+		return false;
+	request.path = span_str(rewrites_apply(arena, l, &l->routes[route],
+		arena_printf(arena, "%.*s", (int)request.path.n, (const char *)request.path.p),
+		&missed));
+	after.request = &request;
+	after.skipped = NULL;
+	return !span_eq(request.path, in->request->path) &&
+	       rewritten_evades_rule(l, route, missed, &after, ret);
 }

@@ -47,23 +47,12 @@ bool stand_in_is_barred(const struct config_listener *l, const struct config_rou
 	       stand_in_lacks_rule(have, want, stand_in_is_successor(l, stand_in, away));
 }
 
-static bool shares_servers(
-	const struct config_listener *l, const struct config_route *own, int backend)
-{
-	const struct server_set *sets = l->access->servers;
-
-	for (size_t i = 0; backend != CONFIG_NO_BACKEND && i < config_route_n_backends(own); i++)
-		if (server_sets_overlap(&sets[config_route_backend(own, i)], &sets[backend]))
-			return true;
-	return false;
-}
-
 /* A label must not close a restricted site that has other servers. A site that is open to strangers may
  * reach the container by a published port. */
 bool stand_in_exposes(const struct config_listener *l, const struct config_route *own,
 	const struct config_route *claimed, const struct snapshot *v)
 {
 	return config_route_has_backends(own) && stand_in_is_barred(l, own, claimed, v) &&
-	       (shares_servers(l, own, claimed->backend) ||
+	       (server_sets_are_shared(l->access->servers, own, claimed) ||
 		       !access_admits_few(access_of_route(own)));
 }

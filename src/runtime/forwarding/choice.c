@@ -76,6 +76,10 @@ static const char *why_forbidden(const struct forwarding_search *s,
 		    s->request->arrival.listener->routes, l->routes, &offer->found, &own))
 		return "it rewrites the path, and lacks an access rule or limit that this node has "
 		       "on the host";
+	if (member_rules_lack_spelling(
+		    s->request->arrival.listener->routes, l->routes, &offer->found, &own))
+		return "it lacks an access rule that this node has for another spelling of the "
+		       "path";
 	if (forwarding_away_bars(s, l, offer->route))
 		return "it lacks an access rule that a stopped container has for the request";
 	return NULL;

@@ -160,8 +160,15 @@ static const struct cause_advice *advice_of(const struct failure *f)
 		"a page asked for <names>, which <key> does not allow, so the browser blocks its "
 		"request",
 		"if your pages need that, add <names> to <key>"};
+	static const struct cause_advice spelling = {BLAME_CLIENT, NULL,
+		"<path> is another spelling of a protected path, whose access rule refused the "
+		"request",
+		"if everyone should get it, add { path = \"<path>\"; public = true; } to the "
+		"site's paths, or give it a router of its own"};
 	enum end_reason reason = failure_reason(f);
 
+	if (strcmp(f->key, FAILURE_KEY_SPELLING) == 0)
+		return &spelling;
 	if (failure_is_preflight(f))
 		return &preflight;
 	if (strcmp(f->key, "restart_wait") == 0)
@@ -236,6 +243,8 @@ static void write_member(const struct failure *f, struct span name, struct textb
 		textbuf_str(out, f->detail);
 	else if (span_eq(name, span_str("names"))) /* a long row arrives without its detail */
 		textbuf_str(out, f->detail[0] ? f->detail : "a name");
+	else if (span_eq(name, span_str("path")))
+		textbuf_str(out, f->detail[0] ? f->detail : "/...");
 	else if (span_eq(name, span_str("header")))
 		textbuf_str(out, f->clue.text[0] ? f->clue.text : "NAME");
 	else if (span_eq(name, span_str("labels")))
@@ -273,7 +282,8 @@ void failure_describe(const struct failure *f, struct textbuf *out)
 void failure_advise(const struct failure *f, struct textbuf *out)
 {
 	for (size_t i = 0; i < sizeof(clues) / sizeof(clues[0]); i++)
-		if (text_eq(f->clue.name, clues[i].name))
+		if (text_eq(f->clue.name, clues[i].name) &&
+			strcmp(f->key, FAILURE_KEY_SPELLING) != 0)
 			return expand(f, clues[i].fix, out);
 	expand(f, advice_of(f)->fix, out);
 }

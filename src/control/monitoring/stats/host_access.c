@@ -4,6 +4,7 @@
 #include "config/middleware/settings.h"
 #include "config/routing/offload.h"
 #include "control/routing/announcements/barred.h"
+#include "runtime/access/added.h"
 #include "runtime/access/protected_routes.h"
 #include "runtime/forwarding/choice.h"
 #include "runtime/local_hosts.h"
@@ -224,11 +225,55 @@ static bool gets_request(const struct survey *s, const struct config_route *r, c
 	return barred_route_of(&request) == r;
 }
 
+static bool comes_first(const struct config_route *router, const struct config_route *other)
+{
+	return config_route_lacks_container(router) != config_route_lacks_container(other)
+		       ? config_route_lacks_container(other)
+		       : router->priority > other->priority;
+}
+
+/* Adds what a site keeps of all the routers whose requests it can take, if one of them has all of its requests. */
+static struct host_rule with_routers(const struct survey *s, struct host_rule rule)
+{
+	const struct config_listener *l = s->listener;
+	const struct match_input in = {.listener = l, .snapshot = current_snapshot(s)};
+	const struct config_route *own = rule.route, *widest = NULL;
+	unsigned kept = ~0u;
+
+	for (int pass = 0; pass < 2 && own->may_get_rules && rule.outcome == HOST_SERVES; pass++)
+		for (int at = hostmatch_find(l->match, s->host); at >= 0; at = l->hosts[at].next)
+			for (size_t i = l->hosts[at].n_routes - l->hosts[at].n_discovered;
+				i < l->hosts[at].n_routes; i++) {
+				const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
+
+				if (pass == 0 && covers(r, own) &&
+					(!widest || comes_first(r, widest)))
+					widest = r;
+				if (pass == 1 && widest && !comes_first(widest, r) &&
+					may_overlap(r, own) &&
+					(own->priority > 0 || strlen(r->path) <= strlen(own->path)))
+					kept &= access_keeps_router(own, r, &in)
+							? refusing_rule(s, r).needs
+							: 0;
+			}
+	if (widest && kept & ~rule.needs) {
+		rule.needs |= kept;
+		rule.is_mixed = access_admits_few(access_of_route(own));
+		rule.rules.of_route = widest->rules;
+	}
+	return rule;
+}
+
 static void add_candidate(struct survey *s, const struct config_host *h, size_t depth, size_t i)
 {
-	if (s->all)
-		s->all[s->n] = (struct candidate){route_rule(s, &s->listener->routes[h->routes[i]]),
-			depth, i, route_is_discovered(s->listener, h->routes[i])};
+	bool is_discovered = route_is_discovered(s->listener, h->routes[i]);
+
+	if (s->all) {
+		struct host_rule rule = route_rule(s, &s->listener->routes[h->routes[i]]);
+
+		s->all[s->n] = (struct candidate){
+			is_discovered ? rule : with_routers(s, rule), depth, i, is_discovered};
+	}
 	s->n++;
 }
 

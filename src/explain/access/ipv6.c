@@ -1,47 +1,10 @@
-/* Finds the guards that cover less than they seem to. Releases have loaded such files, so none is an error. */
+/* Finds the deny lists that have all of IPv4, but let IPv6 clients pass. Releases have loaded such files, so none is
+ * an error. */
 #include "explain/access/internal.h"
 
 #include "config/access/prepare.h"
 
 #include <sys/socket.h>
-
-/* --- a path that ends with a slash --- */
-
-void audit_check_slash(struct audit *s, struct route_ref restricted)
-{
-	const struct config_route *r = restricted.route;
-	struct sample_plan plan = {.host = r->n_names > 0 ? r->names[0] : NULL,
-		.client = sample_stranger,
-		.routes = {r}};
-	struct audit_sample *v = s->sample;
-
-	if (!audit_is_restricted(restricted) || !(r->match || text_ends(r->path, "/")))
-		return;
-	for (unsigned n = 0; audit_spend(s, WORK_LOOK) && sample_make(v, &plan, n); n++) {
-		struct route_ref open = {restricted.listener, NULL};
-
-		if (!v->path[1] || !text_ends(v->path, "/") ||
-			!sample_matches(v, restricted.listener, r))
-			continue;
-		v->path[strlen(v->path) - 1] = '\0';
-		sample_set_path(v, v->path);
-		open.route = sample_route(v, restricted.listener, &(struct sample_plan){0});
-		/* For a folder, that path only redirects to the one with the slash. */
-		if (!open.route || open.route->files || !audit_is_candidate(open) ||
-			sample_matches(v, restricted.listener, r) ||
-			!(config_route_refuses(r) || audit_share_servers(s, r, open.route)) ||
-			!audit_find_evader(restricted, open, &v->client))
-			continue;
-		return audit_add_sample(s, restricted, false,
-			arena_printf(s->scratch,
-				"gets past this access rule, which starts at %s/; remove that "
-				"last slash, or give %s a route with exact = true and "
-				"public = true if this is intended",
-				v->target, v->target));
-	}
-}
-
-/* --- a deny list for all of IPv4 --- */
 
 static const struct addr_prefix ipv6_client = {
 	{.family = AF_INET6, .ip = {0x20, 0x01, 0x0d, 0xb8, [15] = 7}}, 128};

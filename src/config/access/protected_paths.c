@@ -1,0 +1,93 @@
+#include "config/access/protected_paths.h"
+
+#include "config/access/prepare.h"
+#include "config/access/rewrites.h"
+#include "config/routing/condition.h"
+
+struct listing {
+	struct arena *arena;
+	struct config_index seen;
+	const struct protected_path **list; /* of the current host */
+};
+
+static void add_path(struct listing *to, struct span path, bool is_pattern)
+{
+	size_t n = to->seen.used;
+	struct protected_path *p;
+
+	path = path.n > 0 ? path : span_str("/");
+	config_index_add(&to->seen, (uintptr_t)to->list + is_pattern, path, 0);
+	if (to->seen.used == n || path.n > ANNOUNCED_PATH_MAX * 2)
+		return;
+	p = arena_alloc(to->arena, sizeof(*p));
+	*p = (struct protected_path){*to->list, path, is_pattern};
+	*to->list = p;
+}
+
+/* A path under `not` is an exception to the rule, and covers only what is written. */
+static void add_condition(struct listing *to, const struct config_condition *c)
+{
+	if (c->kind == CONDITION_PATH && c->regex && !c->literal)
+		add_path(to, regex_prefix(c->regex), true);
+	else if (c->kind == CONDITION_PATH)
+		add_path(to, span_str(c->literal ? c->literal : c->value), false);
+	for (size_t i = 0; c->kind != CONDITION_NONE && i < c->n_children; i++)
+		add_condition(to, &c->children[i]);
+}
+
+static void add_route(
+	struct listing *to, const struct config_listener *l, int host, const struct config_route *r)
+{
+	struct guarded g;
+
+	if (r->path[0] || r->exact)
+		add_path(to, span_str(r->path), false);
+	if (r->match)
+		add_condition(to, r->match);
+	if (l->access->rewrites && rewrites_describe(l->access->rewrites, host, r, &g) &&
+		g.is_moved && g.path[0])
+		add_path(to, span_str(arena_strdup(to->arena, g.path)), false);
+}
+
+static void mark_routes(const struct config_listener *l, const struct config_host *h)
+{
+	for (size_t i = 0; i < h->n_routes; i++)
+		((struct config_route *)(uintptr_t)&l->routes[h->routes[i]])->may_get_rules = true;
+}
+
+const struct protected_path *const *protected_paths_new(
+	struct arena *arena, struct arena *scratch, const struct config_listener *l)
+{
+	const struct protected_path **all =
+		arena_array(arena, l->n_hosts, sizeof(struct protected_path *));
+	bool *has_rules = arena_array(scratch, l->n_hosts, sizeof(bool));
+	bool *is_marked = arena_array(scratch, l->n_hosts, sizeof(bool));
+	struct listing to = {arena, {.arena = scratch}, NULL};
+
+	for (int host = 0; host < (int)l->n_hosts; host++) {
+		const struct config_host *h = &l->hosts[host];
+
+		to.list = &all[host];
+		for (size_t i = 0; i < h->n_routes; i++) {
+			const struct config_route *r = &l->routes[h->routes[i]];
+
+			if (!access_is_block(r) && !(r->middleware && r->middleware->protects))
+				continue;
+			add_route(&to, l, host, r);
+			/* A site can replace a router for any path. */
+			has_rules[host] |= all[host] || i >= h->n_routes - h->n_discovered;
+		}
+	}
+	/* The requests of a host can also take the routes of the less specific ones. */
+	for (int host = 0; host < (int)l->n_hosts; host++) {
+		int at = host;
+
+		while (at >= 0 && !has_rules[at])
+			at = l->hosts[at].next;
+		for (int k = host; at >= 0 && k >= 0 && !is_marked[k]; k = l->hosts[k].next) {
+			mark_routes(l, &l->hosts[k]);
+			is_marked[k] = true;
+		}
+	}
+	return all;
+}

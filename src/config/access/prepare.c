@@ -28,9 +28,7 @@ static uint64_t digest_of(struct lister *to, const struct access_rule *rule)
 	if (found != CONFIG_INDEX_NONE)
 		return *(const uint64_t *)found;
 	digest = arena_alloc(to->digests.arena, sizeof(*digest));
-	*digest = (t->digest ? t->digest(to->config, rule->group)
-			     : config_digest_of("%s", t->key.name)) |
-		  1;
+	*digest = (t->digest ? t->digest(rule->group) : config_digest_of("%s", t->key.name)) | 1;
 	config_index_add(&to->digests, scope, span_str(t->key.name), (uintptr_t)digest);
 	return *digest;
 }

@@ -320,10 +320,10 @@ static bool is_lost(const struct sample *s, const struct outcome *old, const str
 			       (old->entry->pattern[0] &&
 				       text_eq(old->entry->pattern, s->host->pattern)));
 	if (rule->kind == ANNOUNCED_RULE_ALLOW &&
-		access_restricts(old->rules, ACCESS_ADDRESS_LIST) == ACCESS_NO)
+		access_restricts(old->rules, ACCESS_ADDRESS_LIST) != ACCESS_YES)
 		return false;
 	if (rule->kind == ANNOUNCED_RULE_ALLOW &&
-		access_restricts(next->rules, ACCESS_ADDRESS_LIST) == ACCESS_NO)
+		access_restricts(next->rules, ACCESS_ADDRESS_LIST) != ACCESS_YES)
 		return true;
 	return access_keeps(&c, rule) != ACCESS_YES;
 }

@@ -19,9 +19,8 @@ static void explain_allow(const struct config_middleware *m, const struct config
 	config_explain_networks(out, "allow", m->allow, m->n_allow);
 }
 
-static uint64_t digest_allow(const struct config *c, const struct config_middleware *m)
+static uint64_t digest_allow(const struct config_middleware *m)
 {
-	(void)c;
 	return config_digest_networks(m->allow, m->n_allow);
 }
 
@@ -68,9 +67,8 @@ static void explain_deny(const struct config_middleware *m, const struct config_
 	config_explain_networks(out, "deny", m->deny, m->n_deny);
 }
 
-static uint64_t digest_deny(const struct config *c, const struct config_middleware *m)
+static uint64_t digest_deny(const struct config_middleware *m)
 {
-	(void)c;
 	return config_digest_networks(m->deny, m->n_deny);
 }
 

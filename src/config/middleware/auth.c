@@ -148,9 +148,8 @@ static bool sets_header(const struct config_middleware *m, struct span name)
 	return m->auth.user_header && http_field_same(span_str(m->auth.user_header), name);
 }
 
-static uint64_t digest(const struct config *c, const struct config_middleware *m)
+static uint64_t digest(const struct config_middleware *m)
 {
-	(void)c;
 	return config_digest_header("user", m->auth.user_header);
 }
 

@@ -122,9 +122,8 @@ static void explain(const struct config_middleware *m, const struct config_expla
 	config_explain_networks(out, "exempt", rule->exempt, rule->n_exempt);
 }
 
-static uint64_t digest(const struct config *c, const struct config_middleware *m)
+static uint64_t digest(const struct config_middleware *m)
 {
-	(void)c;
 	return config_digest_of("%u", m->auto_ban.id) +
 	       config_digest_networks(m->auto_ban.exempt, m->auto_ban.n_exempt);
 }

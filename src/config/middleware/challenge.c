@@ -45,11 +45,10 @@ static void explain(const struct config_middleware *m, const struct config_expla
 	config_explain_networks(out, "exempt", c->exempt, c->n_exempt);
 }
 
-static uint64_t digest(const struct config *c, const struct config_middleware *m)
+static uint64_t digest(const struct config_middleware *m)
 {
 	const struct config_challenge *rule = &m->challenge;
 
-	(void)c;
 	return config_digest_of("%u %" PRIu64 " %d %u %" PRIu64, rule->rate.count,
 		       rule->rate.per_ms, (int)rule->by, rule->difficulty, rule->duration_ms) +
 	       config_digest_networks(rule->exempt, rule->n_exempt);

@@ -161,7 +161,7 @@ static uint64_t digest_of_service(const struct config_backend *b)
 	return sum;
 }
 
-static uint64_t digest(const struct config *c, const struct config_middleware *m)
+static uint64_t digest(const struct config_middleware *m)
 {
 	const struct config_forward_auth *auth = &m->forward_auth;
 	uint64_t sum = config_digest_of("%s", auth->url);
@@ -170,13 +170,19 @@ static uint64_t digest(const struct config *c, const struct config_middleware *m
 		sum += config_digest_header("copy", auth->copy_headers.items[i]);
 	for (size_t i = 0; i < auth->request_headers.n; i++)
 		sum += config_digest_header("send", auth->request_headers.items[i]);
-	return sum + digest_of_service(&c->backends[auth->backend]);
+	return sum + auth->service;
 }
 
+/* A site that repeats a label may need `backend` to reach the same service. */
 static enum access_answer is_as_strict(
 	const struct config_middleware *have, const struct config_middleware *want)
 {
-	return text_eq(have->forward_auth.url, want->forward_auth.url) ? ACCESS_YES : ACCESS_NO;
+	if (!text_eq(have->forward_auth.url, want->forward_auth.url))
+		return ACCESS_NO;
+	return have->forward_auth.service == want->forward_auth.service ||
+			       config_either_is_label(have, want)
+		       ? ACCESS_YES
+		       : ACCESS_PARTLY;
 }
 
 const struct config_middleware_type config_forward_auth_type = {
@@ -213,7 +219,7 @@ static const char *unused_name(struct config_reader *r, const char *wanted)
 	return name;
 }
 
-void config_middleware_add_backends(struct config_reader *r, const config_setting_t *root)
+static void add_implied(struct config_reader *r, const config_setting_t *root)
 {
 	struct config *c = r->config;
 	struct config_backend *all;
@@ -243,4 +249,13 @@ void config_middleware_add_backends(struct config_reader *r, const config_settin
 		config_error(r, config_setting_get_member(root, "listeners"),
 			"backends and forward auth services together exceed the limit of %d",
 			CONFIG_BACKENDS_MAX);
+}
+
+void config_middleware_add_backends(struct config_reader *r, const config_setting_t *root)
+{
+	add_implied(r, root);
+	for (struct config_middleware *m = r->config->middleware; m; m = m->next)
+		if (m->forward_auth.url && m->forward_auth.backend != CONFIG_NO_BACKEND)
+			m->forward_auth.service =
+				digest_of_service(&r->config->backends[m->forward_auth.backend]);
 }

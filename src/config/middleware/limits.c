@@ -109,9 +109,8 @@ static const char *rate_limit_header(const struct config_middleware *m)
 	return m->limit.header;
 }
 
-static uint64_t digest_rate_limit(const struct config *c, const struct config_middleware *m)
+static uint64_t digest_rate_limit(const struct config_middleware *m)
 {
-	(void)c;
 	return digest_limit(&m->limit);
 }
 
@@ -164,9 +163,8 @@ static const char *in_flight_header(const struct config_middleware *m)
 	return m->in_flight.header;
 }
 
-static uint64_t digest_in_flight(const struct config *c, const struct config_middleware *m)
+static uint64_t digest_in_flight(const struct config_middleware *m)
 {
-	(void)c;
 	return digest_limit(&m->in_flight);
 }
 
@@ -192,9 +190,8 @@ static void explain_max_body(
 	config_explain(out, "max_body %" PRIu64 " bytes", m->max_body);
 }
 
-static uint64_t digest_max_body(const struct config *c, const struct config_middleware *m)
+static uint64_t digest_max_body(const struct config_middleware *m)
 {
-	(void)c;
 	return config_digest_of("%" PRIu64, m->max_body);
 }
 

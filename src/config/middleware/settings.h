@@ -45,6 +45,7 @@ struct config_forward_auth {
 	const char *url;
 	const char *authority, *target; /* the parts of the URL */
 	int backend;			/* index into config.backends */
+	uint64_t service;		/* a digest of that backend's servers */
 	struct config_backend *implied; /* the URL's backend, if the file names none */
 	struct config_strings copy_headers, copy_cookies;
 	struct config_strings request_headers; /* empty: all */

@@ -36,7 +36,7 @@ struct config_middleware_type {
 	enum announced_rule kind; /* names the rule in messages, also on other nodes */
 	/* Returns a digest of the settings that decide which requests pass. Nodes of different versions
 	 * compare digests, so equal settings must keep theirs. The second adds what changes without a reload. */
-	uint64_t (*digest)(const struct config *c, const struct config_middleware *m);
+	uint64_t (*digest)(const struct config_middleware *m);
 	uint64_t (*digest_of_users)(
 		const struct config_middleware *m, const struct access_users *now);
 	/* Tests whether `have` stops every request that `want` stops. By default, the digests must be equal. */

@@ -242,7 +242,7 @@ static struct config *run_search(struct config *c, struct config_report *report,
 	if (!c)
 		return NULL;
 	s.last = &c->findings;
-	s.scratch = s.reported.arena = s.routes.arena = arena_try_new();
+	s.scratch = s.reported.arena = s.routes.arena = s.names.arena = arena_try_new();
 	/* Without a complete screening, a starred route could get past an access rule. */
 	if (!s.scratch || !arena_try_both(c->arena, s.scratch, search, &s))
 		(s.is_screening ? config_report_fail : config_report_warn)(

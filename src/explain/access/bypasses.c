@@ -5,7 +5,6 @@
 
 #include "config/access/prepare.h"
 #include "config/access/rewrites.h"
-#include "hostmatch/precedence.h"
 #include "runtime/access/rewritten.h"
 #include "runtime/route.h"
 
@@ -19,12 +18,26 @@ struct pair {
 	struct route_ref restricted, open;
 	const char *host; /* a pattern that both have; NULL: any name */
 	struct addr client;
+	bool is_doubtful; /* the listener of `open` keeps out IPv4 clients */
 };
 
-bool audit_has_host(const struct config_route *r, const char *pattern)
+/* A site can have thousands of names, so they are indexed. A wildcard is listed without its star. */
+static bool has_name(struct audit *s, const struct config_route *r, const char *key)
 {
-	for (size_t i = 0; pattern && i < r->n_names; i++)
-		if (precedence_host_covers(r->names[i], pattern))
+	if (config_index_find(&s->names, (uintptr_t)r, span_str("")) == CONFIG_INDEX_NONE) {
+		config_index_add(&s->names, (uintptr_t)r, span_str(""), 0);
+		for (size_t i = 0; i < r->n_names; i++)
+			config_index_add(&s->names, (uintptr_t)r,
+				span_str(r->names[i] + (r->names[i][0] == '*')), 0);
+	}
+	return config_index_find(&s->names, (uintptr_t)r, span_str(key + (key[0] == '*'))) !=
+	       CONFIG_INDEX_NONE;
+}
+
+bool audit_has_host(struct audit *s, const struct config_route *r, const char *pattern)
+{
+	for (const char *rest = pattern; rest && *rest; rest = strchr(rest + 1, '.'))
+		if (has_name(s, r, rest))
 			return true;
 	return r->n_names == 0;
 }
@@ -56,7 +69,7 @@ static bool is_other_site(const struct pair *p, const struct config_route *restr
 	const struct config_host *h;
 
 	if (audit_is_router(p->restricted) || !is_whole_host(restricted) || !p->host ||
-		route_has_exact_host(restricted, p->host))
+		has_name(p->audit, restricted, p->host))
 		return false;
 	h = &l->hosts[audit_first_host(l, p->host)];
 	for (size_t i = h->n_routes - h->n_discovered; i-- > 0 && audit_spend(p->audit, WORK_LOOK);)
@@ -66,6 +79,12 @@ static bool is_other_site(const struct pair *p, const struct config_route *restr
 }
 
 /* --- reports --- */
+
+static bool is_certain(const struct pair *p)
+{
+	return !p->is_doubtful &&
+	       audit_is_certain(p->restricted, p->open, &p->audit->sample->client);
+}
 
 /* Another application below a wildcard is no part of the wildcard's site. */
 static bool leads_into_paths(const struct pair *p, enum detour detour)
@@ -78,10 +97,11 @@ static bool leads_into_paths(const struct pair *p, enum detour detour)
 		       audit_share_servers(p->audit, p->restricted.route, p->open.route));
 }
 
-static bool lists_hosts_of(const struct config_route *r, const struct config_route *other)
+static bool lists_hosts_of(
+	struct audit *s, const struct config_route *r, const struct config_route *other)
 {
 	for (size_t i = 0; i < other->n_names; i++)
-		if (!route_has_exact_host(r, other->names[i]))
+		if (!has_name(s, r, other->names[i]))
 			return false;
 	return other->n_names > 0 || r->n_names == 0;
 }
@@ -106,13 +126,13 @@ static const char *fix_of(const struct pair *p, enum detour detour, int evaded)
 		return arena_printf(
 			s->scratch, "set priority = %d on that access rule", open->priority + 1);
 	if (is_narrower || (restricted->match && is_whole_host(open)))
-		return !restricted->nesting && lists_hosts_of(open, restricted)
+		return !restricted->nesting && lists_hosts_of(s, open, restricted)
 			       ? "move that access rule into the paths of this site"
 			       : "add that access rule to the paths of this site";
 	if (restricted->match && !open->match)
 		return "add a copy of this entry with that match and access rule";
 	if (detour == DETOUR_NONE && !open->nesting && !restricted->nesting && !restricted->match &&
-		!is_whole_host(open) && lists_hosts_of(restricted, open))
+		!is_whole_host(open) && lists_hosts_of(s, restricted, open))
 		return "move this entry into the paths of that site";
 	return "repeat that access rule here";
 }
@@ -135,7 +155,7 @@ static void report(const struct pair *p, enum detour detour, int evaded)
 				"access rule for this path%s",
 				audit_rule_name(evaded), audit_container(p->restricted.route),
 				audit_mark_advice(p->open)));
-	audit_add_sample(s, p->open, leads_into_paths(p, detour),
+	audit_add_sample(s, p->open, is_certain(p) && leads_into_paths(p, detour),
 		arena_printf(s->scratch, "gets past the %s at %s%s; %s%s", audit_rule_name(evaded),
 			audit_line(s, p->restricted.route, p->open.route),
 			detour == DETOUR_NONE ? "" : " to the same servers",
@@ -196,8 +216,8 @@ static bool gets_through(const struct pair *p, enum detour detour)
 	if (p->audit->sample->sees_containers &&
 		audit_labels_intend(p->audit, p->restricted, p->open, p->host))
 		return false;
-	if (p->audit->is_screening &&
-		!audit_leaving_out_helps(p->audit, p->restricted, p->open, evaded))
+	if (p->audit->is_screening && !(is_certain(p) && audit_leaving_out_helps(p->audit,
+								 p->restricted, p->open, evaded)))
 		return false;
 	report(p, detour, evaded);
 	return true;
@@ -215,7 +235,7 @@ static bool try_same_path(const struct pair *p, const char *host, enum detour de
 
 		if (!sample_matches(v, p->restricted.listener, p->restricted.route) ||
 			!sample_matches(v, p->open.listener, p->open.route) ||
-			(detour != DETOUR_NAME && !audit_has_host(p->restricted.route, v->host)))
+			(detour != DETOUR_NAME && !audit_has_host(s, p->restricted.route, v->host)))
 			continue;
 		taken = sample_route(v, p->open.listener, &plan);
 		if (taken == p->restricted.route) /* their order is the same for all requests */
@@ -316,25 +336,49 @@ static bool has_same_servers(const struct pair *p)
 	return audit_share_servers(p->audit, protected_by(p), p->open.route);
 }
 
-static bool try_detours(const struct pair *p)
+static bool try_listener(struct pair p)
 {
-	const struct config_route *restricted = p->restricted.route, *open = p->open.route;
 	char name[HOSTNAME_SIZE];
+	enum access_answer is_closed =
+		audit_listener_is_closed(p.open.listener, sample_host(p.host, name));
 
-	if (p->restricted.listener != p->open.listener)
-		return has_same_servers(p) &&
-		       !audit_listener_is_closed(p->open.listener, sample_host(p->host, name)) &&
-		       try_same_path(p, p->host, DETOUR_LISTENER);
-	if ((!is_other_site(p, restricted) || has_same_servers(p)) &&
-		try_same_path(p, p->host, DETOUR_NONE))
-		return true;
+	p.is_doubtful = is_closed == ACCESS_PARTLY;
+	if (p.is_doubtful)
+		p.client = sample_ipv6_stranger;
+	return is_closed != ACCESS_YES && has_same_servers(&p) &&
+	       try_same_path(&p, p.host, DETOUR_LISTENER);
+}
+
+/* The result is the same for each host that the two routes share, so several names are tried only once. */
+static bool try_names(const struct pair *p)
+{
+	const struct config_route *open = p->open.route;
+
+	if (open->n_names == 1 && audit_has_host(p->audit, p->restricted.route, open->names[0]))
+		return false;
+	if (!has_same_servers(p) ||
+		(open->n_names > 1 && !audit_is_first_try(p->audit, p->restricted, p->open)))
+		return false;
 	for (size_t i = 0; i == 0 || i < open->n_names; i++) {
 		const char *other = open->n_names > 0 ? open->names[i] : NULL;
 
-		if (!audit_has_host(restricted, other) && has_same_servers(p) &&
+		if (!audit_has_host(p->audit, p->restricted.route, other) &&
 			try_same_path(p, other, DETOUR_NAME))
 			return true;
 	}
+	return false;
+}
+
+static bool try_detours(const struct pair *p)
+{
+	const struct config_route *restricted = p->restricted.route;
+
+	if (p->restricted.listener != p->open.listener)
+		return try_listener(*p);
+	if (((!is_other_site(p, restricted) || has_same_servers(p)) &&
+		    try_same_path(p, p->host, DETOUR_NONE)) ||
+		try_names(p))
+		return true;
 	return !p->audit->skips_rewrites && config_route_has_backends(restricted) &&
 	       has_same_servers(p) && try_rewrites(p);
 }

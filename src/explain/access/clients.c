@@ -28,7 +28,7 @@ bool audit_admits(struct route_ref w, const struct addr *client)
 	return access_admits(audit_rules(w), &network) == ACCESS_YES;
 }
 
-bool audit_listener_is_closed(const struct config_listener *l, const char *host)
+enum access_answer audit_listener_is_closed(const struct config_listener *l, const char *host)
 {
 	struct access_set rules = access_of_host(l, NULL, access_client_policy(l, span_str(host)));
 	bool is_local = l->n_trusted_proxies == 0 && l->n_accept_proxy == 0 && !l->accept_cluster;
@@ -36,10 +36,10 @@ bool audit_listener_is_closed(const struct config_listener *l, const char *host)
 	for (size_t i = 0; i < l->n_binds; i++)
 		is_local &= addr_is_loopback(&l->binds[i].addr);
 	rules.of_listener.n -= l->access->of_requests.n;
+	if (is_local || rules.certificate)
+		return ACCESS_YES;
 	/* Behind a proxy, the listener's list tests only that proxy. */
-	return is_local || rules.certificate ||
-	       (access_restricts(rules, ACCESS_ADDRESS_LIST) != ACCESS_NO &&
-		       l->n_trusted_proxies == 0);
+	return l->n_trusted_proxies > 0 ? ACCESS_NO : access_restricts(rules, ACCESS_ADDRESS_LIST);
 }
 
 /* --- two routes --- */
@@ -80,6 +80,10 @@ static bool replaces(const struct attempt *a, const struct access_rule *rule)
 	/* What an entry inherits from a site that is an exception itself counts as its own. */
 	bool is_by_site = site.route != config_route_site(a->restricted.route) &&
 			  is_exception(a->restricted, site);
+	/* The same URL with another service is a decision only for a part of the protected path. */
+	enum access_answer same = strlen(a->open.route->path) > strlen(a->restricted.route->path)
+					  ? a->enough
+					  : ACCESS_PARTLY;
 	struct access_set rules = audit_rules(a->open);
 	struct access_rule own;
 
@@ -88,7 +92,7 @@ static bool replaces(const struct attempt *a, const struct access_rule *rule)
 			(own.rule_class == ACCESS_LOGIN || own.type == rule->type) &&
 			access_rule_restricts(&own) >= a->enough &&
 			is_own(a, is_by_site ? site : a->open, &own) &&
-			audit_includes(a->restricted, &own) == ACCESS_NO)
+			audit_includes(a->restricted, &own) < same)
 			return true;
 	return false;
 }
@@ -129,7 +133,12 @@ static int evaded(const struct attempt *a)
 
 int audit_evaded(struct route_ref restricted, struct route_ref open, const struct addr *client)
 {
-	return evaded(&(struct attempt){restricted, open, client, ACCESS_PARTLY});
+	return evaded(&(struct attempt){restricted, open, client, ACCESS_YES});
+}
+
+bool audit_is_certain(struct route_ref restricted, struct route_ref open, const struct addr *client)
+{
+	return evaded(&(struct attempt){restricted, open, client, ACCESS_PARTLY}) != ACCESS_NOTHING;
 }
 
 const char *audit_rule_name(int kind)

@@ -74,12 +74,26 @@ bool audit_is_reported(const struct audit *s, struct route_ref restricted, struc
 		       span_of(&id, sizeof(id))) != CONFIG_INDEX_NONE;
 }
 
+static bool add_pair(struct audit *s, uintptr_t scope, const struct config_route *open)
+{
+	uintptr_t id = (uintptr_t)open;
+
+	if (config_index_find(&s->reported, scope, span_of(&id, sizeof(id))) != CONFIG_INDEX_NONE)
+		return false;
+	config_index_add(&s->reported, scope,
+		span_of(memcpy(arena_alloc(s->scratch, sizeof(id)), &id, sizeof(id)), sizeof(id)),
+		0);
+	return true;
+}
+
 void audit_mark_reported(struct audit *s, struct route_ref restricted, struct route_ref open)
 {
-	uintptr_t *id = arena_alloc(s->scratch, sizeof(*id));
+	add_pair(s, (uintptr_t)restricted.route, open.route);
+}
 
-	*id = (uintptr_t)open.route;
-	config_index_add(&s->reported, (uintptr_t)restricted.route, span_of(id, sizeof(*id)), 0);
+bool audit_is_first_try(struct audit *s, struct route_ref restricted, struct route_ref open)
+{
+	return add_pair(s, (uintptr_t)restricted.route + 1, open.route);
 }
 
 bool audit_depends_on_star(struct route_ref w)

@@ -65,6 +65,7 @@ static void try_folder(struct audit *s, const struct secret *secret, struct rout
 		.client = sample_stranger,
 		.routes = {other.route}};
 	struct route_ref open = other;
+	bool is_certain;
 
 	if (!url || !audit_spend(s, WORK_TRY) || !sample_make(s->sample, &plan, 0))
 		return;
@@ -81,11 +82,12 @@ static void try_folder(struct audit *s, const struct secret *secret, struct rout
 		audit_listener_is_closed(open.listener, s->sample->host) ||
 		!audit_find_evader(secret->restricted, open, &s->sample->client))
 		return;
-	if (s->is_screening && audit_inherits_admission(open))
+	is_certain = audit_is_certain(secret->restricted, open, &s->sample->client);
+	if (s->is_screening && (!is_certain || audit_inherits_admission(open)))
 		return;
 	audit_mark_reported(s, secret->restricted, open);
 	audit_add_sample(s, open,
-		is_same_site(secret->restricted, open) &&
+		is_certain && is_same_site(secret->restricted, open) &&
 			!audit_depends_on_star(secret->restricted),
 		arena_printf(s->scratch,
 			"gets %s past the access rule at %s; move it out of %s, or give %s the "

@@ -13,7 +13,7 @@ struct audit {
 	struct arena *scratch;
 	struct config_report *report;
 	const struct server_set *servers; /* by backend */
-	struct config_index reported, routes;
+	struct config_index reported, routes, names;
 	const struct audit_finding **last;
 	size_t n_findings, work;
 	bool may_refuse;
@@ -50,6 +50,9 @@ void audit_add_sample(struct audit *s, struct route_ref open, bool is_error, con
 /* A pair of routes is listed only once. */
 bool audit_is_reported(const struct audit *s, struct route_ref restricted, struct route_ref open);
 void audit_mark_reported(struct audit *s, struct route_ref restricted, struct route_ref open);
+
+/* Returns true once for each pair of routes. */
+bool audit_is_first_try(struct audit *s, struct route_ref restricted, struct route_ref open);
 
 /* Tests whether a final star affects the route's path, rules or rewrite. Its doors are then never errors,
  * because a stored revision can have them, and cannot be edited. */
@@ -103,11 +106,16 @@ bool audit_admits(struct route_ref w, const struct addr *client);
 /* Tests whether the route has the same login as `rule`, or the very same list. */
 enum access_answer audit_includes(struct route_ref w, const struct access_rule *rule);
 
-/* Tests whether a listener keeps strangers from a host, whatever the route. */
-bool audit_listener_is_closed(const struct config_listener *l, const char *host);
+/* Tests whether a listener keeps strangers from a host, whatever the route. ACCESS_PARTLY admits
+ * sample_ipv6_stranger. */
+enum access_answer audit_listener_is_closed(const struct config_listener *l, const char *host);
 
 /* Returns the kind of a rule that a client would meet on `restricted`, but gets past on `open`, or ACCESS_NOTHING. */
 int audit_evaded(struct route_ref restricted, struct route_ref open, const struct addr *client);
+
+/* Tests whether that does not rest on ACCESS_PARTLY, so that it can be an error. */
+bool audit_is_certain(
+	struct route_ref restricted, struct route_ref open, const struct addr *client);
 
 /* Finds a client for which that is something. */
 bool audit_find_evader(struct route_ref restricted, struct route_ref open, struct addr *ret);
@@ -140,7 +148,7 @@ void audit_check_ipv6(struct audit *s, struct route_ref w);
 /* --- bypasses.c --- */
 
 /* In these, a NULL pattern stands for any name. The second skips the hosts that only containers have. */
-bool audit_has_host(const struct config_route *r, const char *pattern);
+bool audit_has_host(struct audit *s, const struct config_route *r, const char *pattern);
 int audit_first_host(const struct config_listener *l, const char *pattern);
 
 /* Returns NULL unless the route rewrites paths on a listener with guards. */

@@ -6,9 +6,6 @@
 
 #include <sys/socket.h>
 
-static const struct addr_prefix ipv6_client = {
-	{.family = AF_INET6, .ip = {0x20, 0x01, 0x0d, 0xb8, [15] = 7}}, 128};
-
 /* `n` rules are those of the connection. Behind a proxy, its allow list tests only that proxy. */
 static bool gets_ipv6_client(const struct config_listener *l, struct access_set rules, size_t n)
 {
@@ -19,7 +16,8 @@ static bool gets_ipv6_client(const struct config_listener *l, struct access_set 
 		has_ipv6 |=
 			l->binds[i].addr.family == AF_INET6 && !addr_is_loopback(&l->binds[i].addr);
 	for (size_t at = 0; at < n && access_next(&rules, &at, &rule);)
-		has_ipv6 &= access_rule_admits(&rule, &ipv6_client) == ACCESS_YES ||
+		has_ipv6 &= access_rule_admits(&rule, &(struct addr_prefix){sample_ipv6_stranger,
+							      128}) == ACCESS_YES ||
 			    (rule.kind == ANNOUNCED_RULE_ALLOW && l->client_address_header);
 	return has_ipv6;
 }
@@ -40,7 +38,7 @@ void audit_check_ipv6(struct audit *s, struct route_ref w)
 			access_rule_admits(&rule, &ipv4) != ACCESS_NO ||
 			config_index_find(&s->reported, list, span_str("")) != CONFIG_INDEX_NONE ||
 			!gets_ipv6_client(w.listener, rules, n_of_connection) ||
-			!audit_reach(s, w, &ipv6_client.addr))
+			!audit_reach(s, w, &sample_ipv6_stranger))
 			continue;
 		config_index_add(&s->reported, list, span_str(""), 0);
 		audit_add_sample(s, w, false,

@@ -115,7 +115,7 @@ static void try_site(struct audit *s, struct route_ref router, struct route_ref 
 	/* On the site's own hosts, config/access/protected_routes.h keeps routers from guarded paths. */
 	for (; siblings && is_local && audit_is_restricted(site) && audit_spend(s, WORK_LOOK);
 		siblings = siblings->next)
-		if (!audit_has_host(site.route, host_of(siblings->route)))
+		if (!audit_has_host(s, site.route, host_of(siblings->route)))
 			audit_try_pair(s, site,
 				(struct route_ref){router.listener, siblings->route}, host);
 }
@@ -146,7 +146,7 @@ static void try_narrower_hosts(
 	for (struct route_ref w = {0}; audit_next(s->config, &w) && audit_spend(s, WORK_LOOK);)
 		for (size_t i = 0; i < w.route->n_names; i++)
 			if (!text_eq(w.route->names[i], host) &&
-				audit_has_host(router.route, w.route->names[i]))
+				audit_has_host(s, router.route, w.route->names[i]))
 				try_site(s, router, w, w.route->names[i], siblings);
 }
 

@@ -42,7 +42,8 @@ static const char *ignored_middleware(
 /* Middleware that did not load cannot be compared, so any login or allow list stands in for it. */
 static bool drops_unknown_guard(struct route_ref router, struct route_ref site)
 {
-	return router.route->closed_by == CLOSED_BY_MIDDLEWARE && !audit_stops_strangers(site) &&
+	return router.route->closed_by == CLOSED_BY_MIDDLEWARE &&
+	       access_restricts(audit_rules(site), ACCESS_ANY_RULE) != ACCESS_YES &&
 	       !config_route_site(site.route)->is_public;
 }
 

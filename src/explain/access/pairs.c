@@ -112,7 +112,7 @@ static void try_host(struct audit *s, struct route_ref w, const char *host,
 		struct route_ref other = {l, &l->routes[h->routes[i]]};
 
 		audit_try_pair(s, w, other, host);
-		if (audit_is_restricted(other) && audit_has_host(other.route, host))
+		if (audit_is_restricted(other) && audit_has_host(s, other.route, host))
 			audit_try_pair(s, other, w, host);
 	}
 }

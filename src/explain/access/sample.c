@@ -14,6 +14,9 @@
 
 const struct addr sample_stranger = {.family = AF_INET, .ip = {203, 0, 113, 7}};
 
+const struct addr sample_ipv6_stranger = {
+	.family = AF_INET6, .ip = {0x20, 0x01, 0x0d, 0xb8, [15] = 7}};
+
 static void append(char *buf, size_t size, const char *text)
 {
 	size_t n = strlen(buf), more = strnlen(text, size - n - 1);

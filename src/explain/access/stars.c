@@ -80,7 +80,7 @@ static bool shields(struct audit *s, struct route_ref entry, const struct config
 			.client = sample_stranger,
 			.routes = {entry.route, other}};
 
-		if (!audit_has_host(named == other ? entry.route : other, plan.host))
+		if (!audit_has_host(s, named == other ? entry.route : other, plan.host))
 			continue;
 		for (unsigned n = 0; audit_spend(s, WORK_TRY) && sample_make(s->sample, &plan, n);
 			n++)

@@ -21,13 +21,13 @@
  *   m  forwarding to a member, which needs equal settings, because it compares digests
  *   i  an ambiguous path, which needs the same instance, because two limits count separately
  *   a  the audit, which looks for a client that gets in, and so ignores limits
- *   o  a site that overrides a router, which may be stricter, and may count a limit elsewhere
+ *   o  a site that overrides a router, which may be stricter, and without a rule keeps the router's
  *   r  removed rules, where other settings are no loss, or each new user would raise a question
  *   s  `show routes`, which lists any other login or allow list, but no deny lists or limits */
 static const struct pair {
 	const char *want, *have, *weaker;
 } pairs[] = {
-	{ANN, "", "miaors"},
+	{ANN, "", "miars"},
 	{ANN, ANN, "i"},
 	{ANN, AUTH("bob", ""), "miaos"},
 	{ANN, AUTH("ann", "user_header = \"X-User\";"), "mis"},
@@ -38,14 +38,14 @@ static const struct pair {
 	{SSO("a", ""), SSO("a", ""), "i"},
 	{SSO("a", ""), SSO("b", ""), "miaos"},
 	{SSO("a", ""), SSO("a", "copy_headers = [\"X-User\"];"), "mis"},
-	{SSO("a", ""), SSO("a", "backend = \"guests\";"), "mis"},
-	{LAN, "", "miaors"},
+	{SSO("a", ""), SSO("a", "backend = \"guests\";"), "mias"},
+	{LAN, "", "miars"},
 	{LAN, LAN, "i"},
 	{LAN, ALLOW("10.1.0.0/16"), "mis"},
 	{LAN, ALLOW("10.0.0.0/7"), "miaos"},
 	{LAN, ALLOW("0.0.0.0/0"), "miaors"},
-	{LAN, ALLOW("10.0.0.0/8\", \"2000::/3"), "miaos"},
-	{DENY("192.0.2.0/24"), "", "miaor"},
+	{LAN, ALLOW("10.0.0.0/8\", \"2000::/3"), "miaors"},
+	{DENY("192.0.2.0/24"), "", "miar"},
 	{DENY("192.0.2.0/24"), DENY("192.0.0.0/16"), "mi"},
 	{DENY("192.0.2.0/24"), LAN, "mirs"},
 	{RATE(60, "1m"), "", "mior"},

@@ -4,6 +4,11 @@
 
 enum form { AS_IS, SHORT, RULE_ALONE, LOWER, SHORT_LOWER, FORMS };
 
+static uint8_t lower(uint8_t c)
+{
+	return c >= 'A' && c <= 'Z' ? c | 0x20 : c;
+}
+
 static struct span after(struct span s, size_t n)
 {
 	return span_of(s.p + n, s.n - n);
@@ -50,7 +55,7 @@ static bool align(struct http_spellings *s)
 	for (size_t i = 0; i < stem.n; i++, path = after(path, 1)) {
 		if (stem.p[i] == '/')
 			path = skip_additions(s, path, after(stem, i));
-		if (path.n == 0 || !http_same(span_of(path.p, 1), span_of(stem.p + i, 1)))
+		if (path.n == 0 || lower(path.p[0]) != lower(stem.p[i]))
 			return false;
 	}
 	s->_rest = path;
@@ -74,9 +79,7 @@ static size_t write_form(const struct http_spellings *s, enum form form, uint8_t
 	}
 	memcpy(out, start.p, start.n);
 	for (size_t i = 0; i < rest.n; i++)
-		out[start.n + i] = form >= LOWER && rest.p[i] >= 'A' && rest.p[i] <= 'Z'
-					   ? rest.p[i] | 0x20
-					   : rest.p[i];
+		out[start.n + i] = form >= LOWER ? lower(rest.p[i]) : rest.p[i];
 	return start.n + rest.n;
 }
 
@@ -93,4 +96,26 @@ bool http_spellings_next(struct http_spellings *s, uint8_t *out, struct span *re
 		}
 	}
 	return false;
+}
+
+/* Joins the names of the segments, except for "index". A rule can end in the middle of a name, so the starts of that
+ * one are left out too. */
+struct span http_spellings_key(struct span path, uint8_t out[HTTP_SPELLINGS_KEY_MAX])
+{
+	size_t n = 0;
+
+	for (; path.n > 0 && n < HTTP_SPELLINGS_KEY_MAX; path = next_segment(path)) {
+		size_t length = 0;
+
+		path = after(path, 1);
+		while (length < path.n && path.p[length] != '/' && path.p[length] != '.' &&
+			path.p[length] != ';')
+			length++;
+		if (length <= strlen("index") &&
+			http_same(span_of(path.p, length), span_of("index", length)))
+			continue;
+		for (size_t i = 0; i < length && n < HTTP_SPELLINGS_KEY_MAX; i++)
+			out[n++] = lower(path.p[i]);
+	}
+	return span_of(out, n);
 }

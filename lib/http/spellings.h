@@ -22,4 +22,9 @@ struct http_spellings {
 /* Writes the next path that differs from s->path. `out` has room for path.n + rule.n bytes. */
 bool http_spellings_next(struct http_spellings *s, uint8_t *out, struct span *ret);
 
+/* Returns what all spellings of a path have in common, for an index. A path has spellings for a rule only if the
+ * rule's key is a prefix of the path's. */
+enum { HTTP_SPELLINGS_KEY_MAX = 63 };
+struct span http_spellings_key(struct span path, uint8_t out[HTTP_SPELLINGS_KEY_MAX]);
+
 #endif

@@ -78,8 +78,7 @@ static bool explain_rewritten(const struct config_explanation *to, const struct 
 		config_explain(
 			to, "another route protects the rewritten path: the client gets 403");
 	for (size_t i = 0; i < w.added.n; i++)
-		if (w.added.all[i].reason == ADDED_FOR_REWRITE ||
-			!added_rules_have(earlier, w.added.all[i].from))
+		if (!added_rules_include(earlier, &w.added.all[i].rule))
 			w.added.all[n++] = w.added.all[i];
 	w.added.n = n;
 	return !w.is_refused && explain_list(to, &w.added, in, NULL);

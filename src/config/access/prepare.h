@@ -15,9 +15,9 @@ struct listener_access {
 	const struct protected_routes *claims; /* of the whole file; NULL without discovery */
 	const struct server_set
 		*servers; /* by backend, including those that `nodes` keeps elsewhere */
-	const struct protected_path *const *paths; /* a list for each host */
-	const struct rewrites *rewrites;	   /* NULL: no rewritten path can reach a guard */
-	const struct refused_rewrite *refused;	   /* a list, for the problem rewrite_refused */
+	const struct protected_paths *paths;
+	const struct rewrites *rewrites;       /* NULL: no rewritten path can reach a guard */
+	const struct refused_rewrite *refused; /* a list, for the problem rewrite_refused */
 };
 
 /* Finds a route, on any listener, with the condition of an announced one. For a private condition, host

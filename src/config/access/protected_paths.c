@@ -3,25 +3,34 @@
 #include "config/access/prepare.h"
 #include "config/access/rewrites.h"
 #include "config/routing/condition.h"
+#include "http/spellings.h"
 
 struct listing {
 	struct arena *arena;
 	struct config_index seen;
-	const struct protected_path **list; /* of the current host */
+	struct protected_paths *all;
+	size_t host;
 };
 
 static void add_path(struct listing *to, struct span path, bool is_pattern)
 {
-	size_t n = to->seen.used;
+	const struct protected_path **list;
 	struct protected_path *p;
+	size_t n = to->seen.used;
+	struct span key;
 
-	path = path.n > 0 ? path : span_str("/");
-	config_index_add(&to->seen, (uintptr_t)to->list + is_pattern, path, 0);
-	if (to->seen.used == n || path.n > ANNOUNCED_PATH_MAX * 2)
+	path = path.n > 0 && path.p[0] == '/' && path.n <= 2 * ANNOUNCED_PATH_MAX ? path
+										  : span_str("/");
+	config_index_add(&to->seen, 2 * to->host + is_pattern, path, 0);
+	if (to->seen.used == n)
 		return;
+	key = http_spellings_key(path, arena_alloc(to->arena, HTTP_SPELLINGS_KEY_MAX));
+	list = (const struct protected_path **)config_index_add(&to->all->index, to->host, key,
+		(uintptr_t)arena_alloc(to->arena, sizeof(struct protected_path *)));
 	p = arena_alloc(to->arena, sizeof(*p));
-	*p = (struct protected_path){*to->list, path, is_pattern};
-	*to->list = p;
+	*p = (struct protected_path){*list, path, is_pattern};
+	*list = p;
+	to->all->key_lengths[to->host] |= UINT64_C(1) << key.n;
 }
 
 /* A path under `not` is an exception to the rule, and covers only what is written. */
@@ -55,19 +64,20 @@ static void mark_routes(const struct config_listener *l, const struct config_hos
 		((struct config_route *)(uintptr_t)&l->routes[h->routes[i]])->may_get_rules = true;
 }
 
-const struct protected_path *const *protected_paths_new(
+const struct protected_paths *protected_paths_new(
 	struct arena *arena, struct arena *scratch, const struct config_listener *l)
 {
-	const struct protected_path **all =
-		arena_array(arena, l->n_hosts, sizeof(struct protected_path *));
+	struct protected_paths *all = arena_alloc(arena, sizeof(*all));
 	bool *has_rules = arena_array(scratch, l->n_hosts, sizeof(bool));
 	bool *is_marked = arena_array(scratch, l->n_hosts, sizeof(bool));
-	struct listing to = {arena, {.arena = scratch}, NULL};
+	struct listing to = {arena, {.arena = scratch}, all, 0};
 
+	all->index.arena = arena;
+	all->key_lengths = arena_array(arena, l->n_hosts, sizeof(uint64_t));
 	for (int host = 0; host < (int)l->n_hosts; host++) {
 		const struct config_host *h = &l->hosts[host];
 
-		to.list = &all[host];
+		to.host = (size_t)host;
 		for (size_t i = 0; i < h->n_routes; i++) {
 			const struct config_route *r = &l->routes[h->routes[i]];
 
@@ -75,7 +85,8 @@ const struct protected_path *const *protected_paths_new(
 				continue;
 			add_route(&to, l, host, r);
 			/* A site can replace a router for any path. */
-			has_rules[host] |= all[host] || i >= h->n_routes - h->n_discovered;
+			has_rules[host] |=
+				all->key_lengths[host] || i >= h->n_routes - h->n_discovered;
 		}
 	}
 	/* The requests of a host can also take the routes of the less specific ones. */

@@ -4,6 +4,7 @@
 #define CONFIG_ACCESS_PROTECTED_PATHS_H
 
 #include "config/config.h"
+#include "config/reader/index.h"
 
 struct protected_path {
 	const struct protected_path *next;
@@ -11,9 +12,13 @@ struct protected_path {
 	bool is_pattern; /* it is the literal start of a regular expression */
 };
 
-/* Returns a list for each of l->hosts, and sets `may_get_rules` in the routes that need the test. l->access must
- * have its `rewrites`. */
-const struct protected_path *const *protected_paths_new(
+struct protected_paths {
+	struct config_index index; /* (host, http_spellings_key()) -> struct protected_path ** */
+	uint64_t *key_lengths;	   /* by host; bit N: a key has N bytes */
+};
+
+/* Also sets `may_get_rules` in the routes that need the test. l->access must have its `rewrites`. */
+const struct protected_paths *protected_paths_new(
 	struct arena *arena, struct arena *scratch, const struct config_listener *l);
 
 #endif

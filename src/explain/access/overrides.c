@@ -23,15 +23,14 @@ static const char *ignored_middleware(
 {
 	struct access_comparison c = {audit_rules(site), audit_rules(router), ACCESS_AS_STRICT, 0};
 	struct match_input in = sample_input(s->sample, site.listener);
-	bool is_kept = access_keeps_router(site.route, router.route, &in);
+	struct added_rules kept = {0};
 	struct access_rule rule;
 	const char *list = "";
 
+	if (access_keeps_router(site.route, router.route, &in))
+		added_rules_put(&kept, site.route, router.route, ADDED_FOR_ROUTER, &in);
 	for (size_t at = 0; access_next(&c.want, &at, &rule);)
-		if (rule.group &&
-			!(is_kept && rule.rule_class != ACCESS_LIMIT &&
-				!access_has(access_of_route(site.route),
-					(enum announced_rule)rule.kind)) &&
+		if (rule.group && !added_rules_include(&kept, &rule) &&
 			access_keeps(&c, &rule) != ACCESS_YES)
 			list = arena_printf(s->scratch, "%s, middleware \"%s\" (%s)", list,
 				label_of(s, rule.group), access_rule_name(rule.kind));

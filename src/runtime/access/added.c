@@ -14,12 +14,18 @@ enum { SERVER_PAIRS_MAX = 1024 };
 
 /* --- the list --- */
 
+bool added_rules_include(const struct added_rules *list, const struct access_rule *rule)
+{
+	for (size_t i = 0; i < list->n; i++)
+		if (list->all[i].rule.group == rule->group && list->all[i].rule.type == rule->type)
+			return true;
+	return false;
+}
+
 static void put_once(struct added_rules *to, struct added_rule next)
 {
-	for (size_t i = 0; i < to->n; i++)
-		if (to->all[i].rule.group == next.rule.group &&
-			to->all[i].rule.type == next.rule.type)
-			return;
+	if (added_rules_include(to, &next.rule))
+		return;
 	if (to->n < ADDED_RULES_MAX)
 		to->all[to->n++] = next;
 	else
@@ -29,17 +35,20 @@ static void put_once(struct added_rules *to, struct added_rule next)
 void added_rules_put(struct added_rules *to, const struct config_route *own,
 	const struct config_route *from, enum added_reason reason, const struct match_input *in)
 {
-	struct access_comparison c = {access_of_route(own), access_of_route(from),
-		reason == ADDED_FOR_SPELLING ? ACCESS_SAME_RULES : ACCESS_SAME_KINDS, 0};
+	struct access_comparison c = {.have = access_of_route(own), .want = access_of_route(from)};
 	bool blocks = reason == ADDED_FOR_SPELLING && access_is_block(from);
 	struct access_rule rule;
 
 	c.have.users = c.want.users = access_current_users(in->snapshot);
-	for (size_t at = 0; access_next(&c.want, &at, &rule);)
+	for (size_t at = 0; access_next(&c.want, &at, &rule);) {
+		c.policy = reason == ADDED_FOR_SPELLING || rule.kind == ANNOUNCED_RULE_DENY
+				   ? ACCESS_SAME_RULES
+				   : ACCESS_SAME_KINDS;
 		if ((rule.kind == ANNOUNCED_RULE_REFUSAL) == blocks &&
 			(rule.rule_class == ACCESS_LIMIT) == (reason == ADDED_FOR_REWRITE) &&
 			access_keeps(&c, &rule) != ACCESS_YES)
 			put_once(to, (struct added_rule){rule, from, reason});
+	}
 }
 
 bool added_rules_have(const struct added_rules *list, const struct config_route *from)
@@ -155,21 +164,38 @@ static const struct config_route *kept_router(
 
 /* --- spellings --- */
 
-__attribute__((noinline)) void spellings_search(const struct spelling_search *s)
+static __attribute__((noinline)) void search_list(
+	const struct spelling_search *s, const struct protected_path *p)
 {
-	const struct config_listener *l = s->in->listener;
 	uint8_t buf[HTTP_HEAD_MAX + 2 * ANNOUNCED_PATH_MAX];
 	struct span spelling;
 
-	for (int at = hostmatch_find(l->match, s->in->host); at >= 0; at = l->hosts[at].next)
-		for (const struct protected_path *p = l->access->paths[at]; p; p = p->next) {
-			struct http_spellings all = {.path = s->path,
-				.rule = p->path,
-				.has_scripts = !s->own->files,
-				.is_pattern = p->is_pattern};
+	for (; p; p = p->next) {
+		struct http_spellings all = {.path = s->path,
+			.rule = p->path,
+			.has_scripts = !s->own->files,
+			.is_pattern = p->is_pattern};
 
-			while (http_spellings_next(&all, buf, &spelling))
-				s->visit(s, spelling);
+		while (http_spellings_next(&all, buf, &spelling))
+			s->visit(s, spelling);
+	}
+}
+
+void spellings_search(const struct spelling_search *s)
+{
+	const struct config_listener *l = s->in->listener;
+	const struct protected_paths *all = l->access->paths;
+	uint8_t buf[HTTP_SPELLINGS_KEY_MAX];
+	struct span key = http_spellings_key(s->path, buf);
+
+	for (int at = hostmatch_find(l->match, s->in->host); at >= 0; at = l->hosts[at].next)
+		for (uint64_t left = all->key_lengths[at] & UINT64_MAX >> (63 - key.n); left;
+			left &= left - 1) {
+			size_t found = config_index_find(&all->index, (size_t)at,
+				span_of(buf, (size_t)__builtin_ctzll(left)));
+
+			if (found != CONFIG_INDEX_NONE)
+				search_list(s, *(const struct protected_path **)found);
 		}
 }
 
@@ -200,6 +226,7 @@ static const struct config_route *route_of(
 {
 	int found;
 
+	s->in->closed_by = NULL;
 	s->in->skips_blocks = skips_blocks;
 	found = route_reading(s->in->listener, s->in, path);
 	s->in->skips_blocks = false;
@@ -217,7 +244,7 @@ static void add_spelling(const struct spelling_search *s, struct span spelling)
 	carrier = access_is_block(other) ? route_of(s, spelling, true) : other;
 	if (!carrier || !access_share_servers(s->own, carrier, s->in))
 		return;
-	router = kept_router(s, other, spelling);
+	router = s->in->closed_by ? s->in->closed_by : kept_router(s, other, spelling);
 	if (!spellings_is_exception(s, s->own, other, spelling))
 		added_rules_put(s->to, s->own, other, ADDED_FOR_SPELLING, s->in);
 	if (router && !spellings_is_exception(s, s->own, router, spelling))

@@ -30,10 +30,11 @@ void added_rules_find(
 	struct added_rules *to, const struct config_route *own, const struct match_input *in);
 
 /* Adds the rules of `from` that `own` lacks. For a spelling, these are the access rules with other settings. A
- * router's access rules and the limits for a rewrite give way to any of their kind. */
+ * router's login or allow list and the limits for a rewrite give way to any of their kind. */
 void added_rules_put(struct added_rules *to, const struct config_route *own,
 	const struct config_route *from, enum added_reason reason, const struct match_input *in);
 
+bool added_rules_include(const struct added_rules *list, const struct access_rule *rule);
 bool added_rules_have(const struct added_rules *list, const struct config_route *from);
 
 /* --- spellings --- */

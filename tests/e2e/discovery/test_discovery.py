@@ -106,7 +106,7 @@ def test_a_route_that_overrides_the_guard_of_a_label_is_reported(node, docker):
     docker.come("vnc", node.page("desktop"), http__routers__r__rule="Host(`vnc.example`)",
                 http__routers__r__middlewares="vpn", http__middlewares__vpn__ipallowlist__sourcerange="100.64.0.0/10")
     text, route = node.conf.read_text(), 'routes = ( { host = "vnc.example"; backend = "docker:vnc"; %s },'
-    node.conf.write_text(text.replace("routes = (", route % ""))
+    node.conf.write_text(text.replace("routes = (", route % 'allow = ["127.0.0.0/8"];'))
     node.begin()
     node.wait("vnc.example", "desktop")
     [problem] = node.problems("guard_overridden").values()

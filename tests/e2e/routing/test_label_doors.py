@@ -116,7 +116,7 @@ def test_address_lists_are_reported_only_if_the_site_admits_more(lab):
         'allow = ["100.64.1.0/24", "100.128.0.0"];': ["vpn"],
         'allow = ["100.64.1.0/24", "2001:db8:1::1"];': ["wide"],
         'allow = ["100.64.1.0/24", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"];': ["vpn", "wide"],
-        'deny = "0.0.0.0/0";': ["vpn", "wide"],
+        'deny = "0.0.0.0/0";': [],  # a site without an allow list keeps the router's
     }
     found = {}
     for lists_of_site in ignored_by_site:
@@ -128,11 +128,7 @@ def test_address_lists_are_reported_only_if_the_site_admits_more(lab):
 
 # The router, the site, the ignored label, and the setting that repeats it.
 REPLACED = {
-    "prefix": (API + ";lock", SITE + 'path = "/api"; ', '"lock"', LOCK),
-    "priority": (API + ";lock", SITE + "priority = 1; ", '"lock"', LOCK),
-    "other servers": (A + ";vpn", "SITE API ", '"vpn"', "VPN"),
-    "host pattern": (r"HostRegexp(`^[ab]\.example\.test$`);vpn", SITE, '"vpn"', "VPN"),
-    "secret": (A + " && Header(`X-Api-Key`, `hunter2`);vpn", SITE, '"vpn"', "VPN"),
+    "another rule": (API + ";lock", SITE + 'path = "/api"; allow = "198.51.100.0/24"; ', '"lock"', LOCK),
     "middleware of the file": (A + ";few@file", SITE, '"few@file"', 'middleware = "few";'),
     "client": (LAN, SITE, "ClientIP()", "VPN"),
     "client as a condition": (LAN, SITE, "ClientIP()", 'match = { client = "100.64.0.0/10"; };'),
@@ -150,6 +146,58 @@ def test_replaced_guard_is_reported_until_the_site_repeats_it(lab, name):
     assert lab.statuses("/api") == [200]
     lab.serve(site + guard)
     assert lab.reports() == []
+
+
+# The router, the site, and the status for a stranger.
+KEPT = {
+    "the manual's site": (A + ";lock", SITE + LIMIT, 401),
+    "prefix": (API + ";lock", SITE + 'path = "/api"; ', 401),
+    "priority": (API + ";lock", SITE + "priority = 1; ", 401),
+    "entry": (A + ";lock", SITE + paths('path = "/api"; max_body = 9;'), 401),
+    "deny list": (A + ";lock", SITE + 'deny = "192.0.2.1";', 401),
+    "published port": (A + ";vpn", "SITE API ", 403),
+    "host pattern": (r"HostRegexp(`^[ab]\.example\.test$`);vpn", SITE, 403),
+}
+
+
+@pytest.mark.parametrize("name", KEPT)
+def test_site_without_a_rule_keeps_those_of_its_router(lab, name):
+    router, site, status = KEPT[name]
+    lab.serve(site)
+    lab.start(router)
+    assert lab.reports() == []
+    assert lab.statuses("/api") + lab.statuses("/api", BOB, "100.64.0.7") == [status, 200]
+    assert "of container web" in lab.daemon.ask("explain a.example.test/api")
+    if name not in ("priority", "host pattern"):  # the summary names only what is certain for a whole route
+        assert re.search("(?m)^#.*: (login|certain addresses)$", lab.daemon.ask("show routes"))
+    lab.serve("PUBLIC " + site)
+    assert lab.statuses("/api") == [200] and lab.reports() == []
+
+
+def test_site_keeps_the_rules_of_a_stopped_container_until_it_is_removed(lab):
+    lab.serve("SITE API" + paths('path = "/hook"; PUBLIC'))
+    lab.start(A + ";lock")
+    lab.docker.crash("web")
+    wait_until(lambda: "closed:" in lab.daemon.ask("show discovery") or "-> docker:web" not in lab.daemon.ask(
+        "show discovery"), 30, "the container to stop")
+    assert lab.statuses("/ /hook") == [401, 200]
+
+
+def test_routers_of_one_container_cover_spellings_and_identity_headers(lab):
+    lab.serve(SITE + 'path_prefix = "/api"; ' + LIMIT)
+    lab.start(A, API + ";lock", A + " && Path(`/app`);lock", A + " && Path(`/app.js`)",
+              changed={"lock.basicauth.headerfield": "Remote-User"})
+    assert lab.statuses("/API /index.php/api/x /app/ /app.json /app.js /x") == [401] * 4 + [200] * 2
+    assert lab.visit("/API", BOB).seen["remote-user"] == "bob"
+    assert "remote-user" not in lab.visit("/x", {"Remote-User": "root"}).seen
+
+
+def test_router_whose_login_does_not_load_closes_its_spellings(lab):
+    lab.serve('host = "b.example.test"; API')
+    lab.docker.come("web", lab.app.port, **labels_of("web", A, entrypoints="https"),
+                    **labels_of("api", API, middlewares="missing@file", entrypoints="https"))
+    lab.settle(has_closed=True)
+    assert lab.statuses("/api /API /x") == [503, 503, 200]
 
 
 @pytest.mark.parametrize("middleware, labels", [
@@ -273,7 +321,8 @@ def test_labels_of_the_docker_chapter_get_no_report(lab):
 
 
 def test_many_containers_stay_within_the_limit(lab):
-    lab.serve(*(f'host = "c{i}.example.test"; backend = "docker:c{i}";' + " VPN" * (i >= 20) for i in range(500)))
+    lab.serve(*(f'host = "c{i}.example.test"; backend = "docker:c{i}"; ' + ("VPN" if i >= 20 else LOCK)
+                for i in range(500)))
     for i in range(500):
         lab.docker.come(f"c{i}", 20000 + i, **{
             f"http.routers.c{i}.rule": f"Host(`c{i}.example.test`) || Host(`d{i}.example.test`)",
@@ -282,4 +331,4 @@ def test_many_containers_stay_within_the_limit(lab):
     lab.settle()
     log = lab.daemon.log.read_text()
     assert len(set(re.findall(r"open door: .*container (\w+)", log))) == 20 and "reached its limit" not in log
-    assert [report["kind"] for report in lab.reports()] == ["guard_overridden"] * 20
+    assert [report["kind"] for report in lab.reports()].count("guard_overridden") == 20

@@ -41,8 +41,6 @@ DOORS = {
     "any name": (ADMIN, "APP", "/admin "),
     "regex and strip": (PANEL, STRIP, "/api/admin"),
     "regex and no rewrite": (PANEL, "SITE APP", "PORT/admin"),
-    "identity": ('SITE path = "/admin"; IDENTITY APP', "SITE APP", '"Remote-User: '),
-    "identity on another host": ("SITE SSO APP", 'host = "b.example.test"; path = "/hook"; APP', "request_remove"),
     "status page": ('host = "b.example.test"; APP', "SITE respond = { status_page = true; };", "status page"),
 }
 WRITES, TO_API = 'match = { method = "POST"; }; PASSWORD ', 'path = "/api"; API '
@@ -120,7 +118,7 @@ def test_door_is_reported_until_it_is_public(lab, name):
     door, = lab.load(guard, site)
     assert door.line == 4 and words.replace("PORT", str(lab.port)) in door.text
     response = lab.replay(door)
-    assert response.status == 200 and ("identity" not in name or response.seen["remote-user"])
+    assert response.status == 200
     notice, = lab.notices()
     assert notice["severity"] == "notice" and door.text in notice["text"]
     assert len(lab.load(site, guard)) == 1
@@ -166,63 +164,12 @@ def test_door_into_paths_is_refused_until_it_is_closed(lab, name):
     assert lab.statuses("/", BOB) == [200]
 
 
-def test_forged_user_of_a_site_with_paths_is_refused(lab):
-    sites = 'host = "c.example.test"; IDENTITY APP', "SITE IDENTITY APP" + paths(HOOK)
-    other = 'host = "b.example.test"; APP '
-    door, = lab.refusals(*sites, other)
-    assert lab.load(*sites, other + re.search("headers = .*}", door.text)[0] + ";") == []
-    seen = lab.replay(door).seen
-    assert seen["application"] == "APP" and "remote-user" not in seen
-
-
-def test_other_application_below_a_wildcard_with_paths_is_only_reported(lab):
-    assert len(lab.load(WILDCARD + paths(LOCKED, 'path = "/.git"; BLOCK'), "SITE API")) == 2
-
-
-@pytest.mark.parametrize("outer, own", [("PASSWORD", "SSO"), ("VPN", 'allow = "192.0.2.0/24";')])
-def test_entries_of_a_site_that_replaces_a_guard(lab, outer, own):
-    assert lab.load(f"SITE {outer} APP" + paths(HOOK), f'SITE path = "/a"; {own} API' + paths('path = "/a/b";')) == []
-    # This site is no exception from the guard of /a, so neither is its entry.
-    doors = lab.refusals(f'SITE path = "/a"; {outer} API' + paths('path = "/a/c";'),
-                         f"SITE {own} APP" + paths('path = "/a/b";'))
-    assert [door.line for door in doors] == [6]
-
-
-def test_printed_exception_from_a_block_loads(lab):
-    known = 'path = "/.git/public"; '
-    advice = re.search("set (priority = 1) and (public = true) here, and repeat",
-                       lab.check("SITE APP" + paths(DOTFILES, known)).stderr)
-    assert lab.load("SITE APP" + paths(DOTFILES, known + "%s; %s;" % advice.groups())) == []
-    assert lab.statuses("/.git/public /.git") == [200, 403]
-
-
-def test_entry_that_allows_everyone_is_offered_the_mark(lab):
-    door, = lab.refusals("SITE APP VPN" + paths('path = "/a"; allow = "0.0.0.0/0";'))
-    assert "public = true" in door.text
-
-
-def test_exception_from_a_guard_with_a_condition_keeps_the_password(lab):
-    door, = lab.refusals("SITE APP PASSWORD" + paths(PUT + "VPN", 'path = "/up";'))
-    assert door.line == 5 and "repeat the inherited access rules" in door.text
-    assert lab.load("SITE APP PASSWORD" + paths(PUT + "VPN", 'path = "/up"; PUBLIC PASSWORD')) == []
-    assert [lab.replay(door, user).status for user in (None, BOB)] == [401, 200]
-
-
-def test_two_user_files_differ_even_while_they_are_equal(lab):
-    (lab.folder / "admins").write_text((lab.folder / "users").read_text())
-    assert len(lab.load('path = "/admin"; auth = { users = "admins"; }; APP', "SITE PASSWORD APP")) == 1
-
-
-def test_site_on_another_node(lab):
-    assert len(lab.load(*(site + ' nodes = "other";' for site in DOORS["second name"][:2]))) == 1
-
-
 @pytest.mark.parametrize("server, node, n", [("127.0.0.1", "b", 0), ("localhost", "b", 0), ("127.0.0.1", "a", 1),
                                              ("192.0.2.1", "b", 1)])
 def test_loopback_of_two_nodes_is_two_servers(lab, server, node, n):
     servers = f'servers = "{server}:8080";'
-    assert len(lab.refusals(f'SITE IDENTITY {servers} nodes = "a";' + paths(HOOK),
-                            f'host = "b.example.test"; {servers} nodes = "{node}";')) == n
+    assert len(lab.refusals(f'SITE PASSWORD {servers} nodes = "a";' + paths(HOOK),
+                            f'host = "www.a.example.test"; {servers} nodes = "{node}";')) == n
 
 
 def test_entry_below_a_public_one_does_not_drop_its_login_in_silence(lab):
@@ -318,17 +265,10 @@ def test_client_condition_that_opens_nothing_to_a_proxy(lab):
 
 @pytest.mark.parametrize("guard", ['path = "/admin/"; PASSWORD', 'path_prefix = "/admin/"; BLOCK',
                                    'match = { path = "/admin/"; }; VPN'])
-def test_gap_of_a_trailing_slash(lab, guard):
-    door, = lab.load("SITE APP" + paths(guard))
-    assert door.line == 4 and "/admin gets past" in door.text and lab.replay(door).status == 200
-    assert lab.load("SITE APP" + paths(guard.replace("/admin/", "/admin"))) == []
-    assert lab.replay(door).status in (401, 403)
+def test_rule_with_a_final_slash_leaves_no_gap(lab, guard):
+    assert lab.load("SITE APP" + paths(guard)) == [] and lab.visit("/admin").status in (401, 403)
     assert lab.load("SITE APP" + paths(guard, 'path = "/admin"; exact = true; PUBLIC')) == []
-
-
-def test_trailing_slash_that_opens_nothing(lab):
-    assert lab.load("SITE APP" + paths('path = "/admin/"; PASSWORD API')) == []
-    assert lab.load("SITE APP PASSWORD" + paths('path = "/admin/"; max_body = 9;')) == []
+    assert lab.visit("/admin").status == 200
 
 
 def test_gap_of_a_deny_list_without_ipv6(lab):

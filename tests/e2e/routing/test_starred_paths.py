@@ -208,7 +208,7 @@ def test_many_stars_load_about_as_fast_as_other_paths(lab):
     (["SITE APP" + paths('path = "/admin"; API', ADMIN + "PASSWORD")], [200, 200, 401]),
     (['SITE APP PASSWORD path = "/admin";', "SITE API " + ADMIN], [404, 401, 401]),
     (['SITE APP path = "/admin";', "SITE APP PASSWORD " + ADMIN + paths('match = { method = "PUT"; };')],
-     [404, 200, 401]),
+     [404, 401, 401]),
     (["SITE APP" + paths('path = "/*"; PASSWORD')], [401, 401, 401]),
     (["SITE APP" + paths('path = "/admin"; PASSWORD', 'path = "/admin/"; PASSWORD', ADMIN + "PUBLIC")],
      [200, 401, 401]),

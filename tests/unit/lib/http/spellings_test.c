@@ -8,13 +8,17 @@ static void expect_of(
 {
 	uint8_t *out = malloc(strlen(path) + strlen(rule));
 	char found[256] = "";
-	struct span next;
+	uint8_t of_path[HTTP_SPELLINGS_KEY_MAX], of_rule[HTTP_SPELLINGS_KEY_MAX];
+	struct span next, key = http_spellings_key(span_str(rule), of_rule);
 
 	s.path = span_str(path);
 	s.rule = span_str(rule);
 	while (http_spellings_next(&s, out, &next))
 		snprintf(found + strlen(found), sizeof(found) - strlen(found), "%s%.*s",
 			found[0] ? " " : "", (int)next.n, (const char *)next.p);
+	cr_expect(!found[0] || (key.n <= http_spellings_key(s.path, of_path).n &&
+				       memcmp(key.p, of_path, key.n) == 0),
+		"%s", path);
 	cr_expect_str_eq(found, expected, "%s for %s gives \"%s\"", path, rule, found);
 	free(out);
 }
@@ -28,6 +32,7 @@ Test(spellings, letter_case_follows_the_rule)
 {
 	expect("/ADMIN/Users", "/admin", "/admin/Users");
 	expect("/admin/x", "/Admin", "/Admin/x");
+	expect("/INDEX", "/ind", "/indEX");
 	expect("/Adminer", "/admin", "/adminer");
 }
 

@@ -107,6 +107,7 @@ struct config_route {
 	uint8_t star;		 /* enum config_star */
 	bool inherits_from_star; /* an entry of `paths` with an access rule from a starred one */
 	bool inherits_files;	 /* an entry of `paths` that serves its site's folder */
+	bool has_private_status; /* it leads to this node's status server, and is not public */
 	bool has_tls;		 /* its listener terminates TLS */
 	unsigned nesting; /* for an entry of `paths`, its distance from its site's route; else 0 */
 	const char **nodes; /* the only nodes that use its servers; none: every node */

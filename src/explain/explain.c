@@ -1,5 +1,6 @@
 #include "explain/explain.h"
 
+#include "config/access/status_routes.h"
 #include "config/middleware/type.h"
 #include "config/reader/units.h"
 #include "config/routing/nodes.h"
@@ -387,6 +388,10 @@ static void explain_http(const struct config *c, const struct snapshot *v,
 	explain_pattern(l, q, route, out);
 	explain_hsts(l, route, in.host, out);
 	explain_middleware(c, l, &l->routes[route], out);
+	if (status_routes_needs_address(l, &l->routes[route], in.host))
+		fprintf(out, "  status   certain addresses: without an access rule or public = "
+			     "true, only private ones get more than /health, /ready and "
+			     "/stats/\n");
 	if (explain_added_rules(c, &l->routes[route], &in, out))
 		explain_action(c, &l->routes[route], out);
 }

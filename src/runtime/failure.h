@@ -48,6 +48,9 @@
 /* The key of a refusal by the rule of a path that the request spells in another way. failure.detail is its path. */
 #define FAILURE_KEY_SPELLING "paths"
 
+/* The key of a refusal on a route to the status server that has no access rule. */
+#define FAILURE_KEY_STATUS "status.http"
+
 /* What the node knows beyond the cause. It selects more exact advice. Nodes exchange the names. */
 struct failure_clue {
 	char name[16]; /* CLUE_*, or "" */

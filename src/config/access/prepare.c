@@ -5,6 +5,7 @@
 #include "config/access/protected_paths.h"
 #include "config/access/protected_routes.h"
 #include "config/access/rewrites.h"
+#include "config/access/status_routes.h"
 #include "config/middleware/type.h"
 
 /* --- the rules --- */
@@ -202,6 +203,7 @@ void access_prepare(struct config_reader *r, const config_setting_t *root)
 		list_rules(lister, &all[i], &access[i]);
 	}
 	c->listeners = all;
+	status_routes_mark(c, r->scratch);
 	prepare_listeners(c, r->scratch, server_sets_new(c, r->scratch));
 	identity_find_unverified(c, r->scratch);
 	for (size_t i = 0; i < c->n_listeners; i++)

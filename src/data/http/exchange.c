@@ -5,6 +5,7 @@
 #include "config/routing/addr_set.h"
 #include "config/routing/nodes.h"
 #include "config/sites/fallback.h"
+#include "data/http/access/status_route.h"
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/client_cert.h"
@@ -204,7 +205,8 @@ static void run_handler(struct http_exchange *x, const struct config_route *r, s
 	switch (r->action) {
 	case ACTION_BACKEND:
 	case ACTION_STATUS:
-		forward(x, r, backend, bytes);
+		if (!r->has_private_status || http_status_route_admit(x, r))
+			forward(x, r, backend, bytes);
 		return;
 	case ACTION_FILES:
 		if (http_folder_admit(x, bytes))

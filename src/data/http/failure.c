@@ -1,6 +1,7 @@
 #include "data/http/failure.h"
 
 #include "config/middleware/settings.h"
+#include "data/http/access/status_route.h"
 #include "data/http/chain.h"
 #include "data/io/loop.h"
 #include "http/status.h"
@@ -91,6 +92,8 @@ static void find_key(const struct http_exchange *x, struct failure_facts *facts)
 		facts->key = x->why ? "in_flight" : "rate_limit"; /* only in_flight gives a text */
 	} else if (has_left_restart_queue(x)) {
 		facts->key = "restart_wait";
+	} else if (x->why == http_status_route_refusal) {
+		facts->key = FAILURE_KEY_STATUS;
 	}
 }
 

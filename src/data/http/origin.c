@@ -15,6 +15,11 @@ bool http_origin_is_trusted(const struct http_exchange *x)
 	return is_trusted(http_exchange_generation(x)->listeners[c->listener], &c->client);
 }
 
+bool http_origin_hides_visitor(const struct http_exchange *x)
+{
+	return http_origin_is_trusted(x) && addr_ip_eq(&x->client, &x->conn->client);
+}
+
 static struct addr local_address(struct http_conn *c)
 {
 	if (c->local.family == AF_UNSPEC)

@@ -15,6 +15,9 @@ struct http_origin {
 /* Tests whether the peer is one of the listener's trusted_proxies. */
 bool http_origin_is_trusted(const struct http_exchange *x);
 
+/* Tests whether x->client is such a proxy, because client_address has named no visitor. */
+bool http_origin_hides_visitor(const struct http_exchange *x);
+
 /* Returns the origin. Whatever no trusted proxy reports comes from the connection and from Host. */
 struct http_origin http_origin_of(struct http_exchange *x, struct span bytes);
 

@@ -110,7 +110,8 @@ static void find_key(struct failure_facts *facts)
 
 	switch (facts->reason) {
 	case END_SOURCE_REFUSED:
-		facts->key = list_that_refuses(facts);
+		if (!text_eq(facts->key, FAILURE_KEY_STATUS))
+			facts->key = list_that_refuses(facts);
 		break;
 	case END_CONNECT_TIMEOUT:
 		facts->key = "timeouts.connect";
@@ -182,6 +183,8 @@ static const char *proxy_clue(const struct failure_facts *facts)
 	if (!counts_connections && reason != END_SOURCE_REFUSED && reason != END_BANNED &&
 		reason != END_CHALLENGED &&
 		!(reason == END_LIMIT_REQUESTS && limits_by_source(facts)))
+		return NULL;
+	if (text_eq(facts->key, FAILURE_KEY_STATUS)) /* its own advice covers proxies */
 		return NULL;
 	if (facts->peer && !addr_ip_eq(facts->peer, facts->client))
 		return NULL;

@@ -1,6 +1,7 @@
 #include "explain/access/audit.h"
 
 #include "config/access/prepare.h"
+#include "config/access/status_routes.h"
 #include "config/load.h"
 #include "config/middleware/type.h"
 #include "config/routing/offload.h"
@@ -8,14 +9,16 @@
 
 /* --- guards that are missing --- */
 
+/* A listener's `allow` replaces the default of private addresses, even if it tests only a proxy. */
 static void check_status_page(struct audit *s, struct route_ref w)
 {
-	if (config_route_is_status_page(w.route) && !audit_stops_strangers(w) &&
+	if (w.route->has_private_status && !audit_stops_strangers(w) &&
 		audit_reach(s, w, &sample_stranger) &&
+		!status_routes_lacks_rule(w.listener, w.route, span_str(s->sample->host)) &&
 		!audit_listener_is_closed(w.listener, s->sample->host))
-		audit_add_sample(s, w, audit_has_paths(w),
-			"shows the status page to everyone; add auth or allow, or set public = "
-			"true here if this is intended");
+		audit_add_sample(s, w, config_route_is_status_page(w.route) && audit_has_paths(w),
+			"shows the status page to all visitors of a trusted proxy; add auth or "
+			"allow, or set public = true here if this is intended");
 }
 
 static void mark_used(struct config_index *used, const struct config_middleware *m)

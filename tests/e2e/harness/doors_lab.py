@@ -58,7 +58,8 @@ class DoorsLab(contextlib.ExitStack):
     def __init__(self, folder, start=True):
         super().__init__()
         self.folder, self.port, self.plain_port = folder, unused_port(), unused_port()
-        Ca(folder, "ca").issue("site", "server")
+        self.ca = Ca(folder, "ca")
+        self.ca.issue("site", "server")
         write_users(folder, "bob", password="secret")
         self.words = dict(WORDS)
         for name, handler in ("APP", Named), ("API", Named), ("LOGIN", Policy):
@@ -71,11 +72,11 @@ class DoorsLab(contextlib.ExitStack):
         if start:
             self.enter_context(self.daemon.running(self.text("SITE APP")))
 
-    def text(self, *sites, top="", https="", http=""):
+    def text(self, *sites, top="", https="", http="", tls=""):
         text = f"""sites = {entries(*sites)}
             {top} listeners = (
             {{ name = "https"; bind = "*:{self.port}"; accept_proxy = ["127.0.0.1"]; {https}
-               tls = {{ certificates = ["site.pem"]; }}; }},
+               tls = {{ certificates = ["site.pem"]; {tls} }}; }},
             {{ name = "http"; bind = "*:{self.plain_port}"; accept_proxy = ["127.0.0.1"]; {http} }});"""
         for word, meaning in self.words.items():
             text = re.sub(rf"(?<![/\w]){word}\b|(?<=//){word}", meaning, text)
@@ -111,12 +112,14 @@ class DoorsLab(contextlib.ExitStack):
         return [p for p in json.loads(self.daemon.ask("show problems json"))["problems"] if p["kind"] == "open_door"]
 
     @contextlib.contextmanager
-    def send(self, target, headers=None, client=STRANGER, host="a.example.test", method="GET", body="", tls=True):
+    def send(self, target, headers=None, client=STRANGER, host="a.example.test", method="GET", body="", tls=True,
+             pem=None):
         with socket.create_connection(("127.0.0.1", self.port if tls else self.plain_port), TIMEOUT) as raw:
             raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             addresses = f"TCP6 {client} ::1" if ":" in client else f"TCP4 {client} 127.0.0.1"
             raw.sendall(f"PROXY {addresses} 1 443\r\n".encode())
-            with client_context("http/1.1", None).wrap_socket(raw, server_hostname=host) if tls else raw as sock:
+            context = client_context("http/1.1", pem and self.folder / pem)
+            with context.wrap_socket(raw, server_hostname=host) if tls else raw as sock:
                 fields = {"Host": host, "Content-Length": len(body), **(headers or {})}
                 sock.sendall("\r\n".join([f"{method} {target} HTTP/1.1", *(f"{k}: {v}" for k, v in fields.items()),
                                           "", body]).encode())

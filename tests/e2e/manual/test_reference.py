@@ -108,9 +108,9 @@ def test_the_error_of_each_key_has_its_example_and_that_loads(check, group):
         if key == "local_hosts":  # It needs a second listener, so a page has the complete file, which is loaded too.
             assert entry.example in "".join(BLOCK.findall((TOP / "doc/listeners.md").read_text()))
             continue
-        # One key alone can neither protect its status page nor use its middleware or backend.
+        # One key alone cannot use its middleware or backend.
         errors = load_errors(check, in_each_mode(entry.example, group),
-                             "has no effect(?!, because no route sends)|open door(?!.*(status page|nothing uses it))")
+                             "has no effect(?!, because no route sends)|open door(?!.*nothing uses it)")
         assert not errors, errors
 
 

@@ -41,7 +41,6 @@ DOORS = {
     "any name": (ADMIN, "APP", "/admin "),
     "regex and strip": (PANEL, STRIP, "/api/admin"),
     "regex and no rewrite": (PANEL, "SITE APP", "PORT/admin"),
-    "status page": ('host = "b.example.test"; APP', "SITE respond = { status_page = true; };", "status page"),
 }
 WRITES, TO_API = 'match = { method = "POST"; }; PASSWORD ', 'path = "/api"; API '
 BOTH, LOCKED = 'host = ["a.example.test", "b.example.test"]; ', 'path = "/admin"; PASSWORD '
@@ -55,7 +54,7 @@ FIXES = {
     "block": ([DOTFILES, "SITE APP"], "priority = 1", [DOTFILES + " priority = 1;", "SITE APP"]),
 }
 PUT, HOOK = 'match = { method = "PUT"; }; ', 'path = "/hook"; PUBLIC'
-TO_ADMIN, STATUS = PANEL[5:-4], 'path = "/metrics"; respond = { status_page = true; }; '
+TO_ADMIN = PANEL[5:-4]
 TO_ROOT = LOCKED + 'rewrite = { strip_prefix = "/admin"; };'
 WILDCARD = 'host = "*.example.test"; APP'
 # The same, for doors into a site with paths.
@@ -76,7 +75,6 @@ REFUSED = {
                        ["SITE PASSWORD APP" + paths(HOOK, TO_API)]),
     "same servers": ([WILDCARD + paths(LOCKED), "SITE APP"], "add that access rule to",
                      [WILDCARD + paths(LOCKED), "SITE APP" + paths(LOCKED)]),
-    "status page": (["SITE APP" + paths(STATUS)], "add auth or allow", ["SITE APP" + paths(STATUS + "VPN")]),
 }
 QUIET = [
     ("SITE APP", ADMIN, 'SITE path = "/api"; API'),

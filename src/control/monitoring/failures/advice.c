@@ -165,10 +165,18 @@ static const struct cause_advice *advice_of(const struct failure *f)
 		"request",
 		"if everyone should get it, add { path = \"<path>\"; public = true; } to the "
 		"site's paths, or give it a router of its own"};
+	static const struct cause_advice private_status = {BLAME_CLIENT, NULL,
+		"the route leads to this node's status server, and <client> is not a visitor with "
+		"a private address",
+		"add auth or allow to the route, or public = true; to show the dashboard to "
+		"everyone. Behind one of trusted_proxies, set client_address. If you meant an "
+		"application, move it or status.http to another port"};
 	enum end_reason reason = failure_reason(f);
 
 	if (strcmp(f->key, FAILURE_KEY_SPELLING) == 0)
 		return &spelling;
+	if (strcmp(f->key, FAILURE_KEY_STATUS) == 0)
+		return &private_status;
 	if (failure_is_preflight(f))
 		return &preflight;
 	if (strcmp(f->key, "restart_wait") == 0)

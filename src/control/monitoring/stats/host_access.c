@@ -1,6 +1,7 @@
 #include "control/monitoring/stats/host_access.h"
 
 #include "config/access/prepare.h"
+#include "config/access/status_routes.h"
 #include "config/middleware/settings.h"
 #include "config/routing/offload.h"
 #include "control/routing/announcements/barred.h"
@@ -45,6 +46,12 @@ static bool has_whole_family(const struct addr_prefix *all, size_t n)
 	return false;
 }
 
+static bool lets_anyone_claim_address(const struct config_listener *l)
+{
+	return has_whole_family(l->accept_proxy, l->n_accept_proxy) ||
+	       has_whole_family(l->trusted_proxies, l->n_trusted_proxies);
+}
+
 /* With `sees_proxy`, the list is applied to a trusted proxy's own address, for all of its visitors. */
 static bool restricts(
 	const struct config_listener *l, const struct access_rule *list, bool sees_proxy)
@@ -52,9 +59,7 @@ static bool restricts(
 	for (size_t i = 0; sees_proxy && i < l->n_trusted_proxies; i++)
 		if (access_rule_admits(list, &l->trusted_proxies[i]) != ACCESS_NO)
 			return false;
-	return access_rule_restricts(list) == ACCESS_YES &&
-	       !has_whole_family(l->accept_proxy, l->n_accept_proxy) &&
-	       !has_whole_family(l->trusted_proxies, l->n_trusted_proxies);
+	return access_rule_restricts(list) == ACCESS_YES && !lets_anyone_claim_address(l);
 }
 
 /* Tests whether the list admits all visitors of a proxy that connects to a plain listener. */
@@ -138,6 +143,8 @@ static struct host_rule route_rule(const struct survey *s, const struct config_r
 	if (r->closed || (config_route_refuses(r) && !redirects))
 		return rule;
 	rule = refusing_rule(s, r);
+	if (status_routes_needs_address(l, r, s->host) && !lets_anyone_claim_address(l))
+		rule.needs |= NEEDS_ADDRESS;
 	rule.outcome = l->mode == MODE_HTTP && (redirects || access_only_redirects(l, r))
 			       ? HOST_REDIRECTS
 			       : HOST_SERVES;

@@ -435,6 +435,20 @@ bool http_chain_has_verified(const struct http_exchange *x, const char *header)
 	return false;
 }
 
+bool http_chain_has_passed_rule(const struct http_exchange *x, unsigned classes)
+{
+	for (size_t i = 0; i < x->chain->passed; i++) {
+		const struct http_chain_step *step = step_at(x->chain, i);
+		struct access_rule rule = {
+			.type = (uint8_t)step->shared_index, .group = step->group};
+
+		if (config_middleware_types[rule.type]->rule_class & classes &&
+			access_rule_restricts(&rule) != ACCESS_NO)
+			return true;
+	}
+	return false;
+}
+
 bool middleware_claim_error_page(struct http_exchange *x)
 {
 	bool is_first = !x->chain->has_error_page;

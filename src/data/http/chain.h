@@ -50,6 +50,10 @@ void http_chain_drop_head(struct http_exchange *x);
 /* Returns the middleware that suspended the request. */
 const struct middleware_hooks *http_chain_suspended_by(const struct http_exchange *x);
 
+/* Tests whether the request has passed a step, its own or a borrowed one, that is an access rule of one of these
+ * classes and keeps out most clients. */
+bool http_chain_has_passed_rule(const struct http_exchange *x, unsigned classes);
+
 /* Calls on_cancel if the request is suspended. */
 void http_chain_cancel(struct http_exchange *x);
 

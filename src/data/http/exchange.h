@@ -113,7 +113,8 @@ struct http_exchange {
 	uint16_t auth_status; /* from that service; 0: none */
 	bool is_auth_request; /* to a forward_auth service */
 	bool is_at_other_spelling; /* the running or refusing rule is that of another spelling of the path */
-	bool is_blameless; /* auto_ban must not count the response */
+	bool is_private_file; /* shared caches must not store the folder's response */
+	bool is_blameless;    /* auto_ban must not count the response */
 
 	/* Timeouts */
 	enum http_phase phase;

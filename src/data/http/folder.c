@@ -1,5 +1,6 @@
 #include "data/http/folder.h"
 
+#include "data/http/access/caching.h"
 #include "data/http/chain.h"
 #include "data/http/respond.h"
 #include "files/protocol.h"
@@ -63,6 +64,7 @@ bool http_folder_admit(struct http_exchange *x, struct span head)
 		.status = 405, .headers = {{"Allow", "GET, HEAD"}}};
 	struct target t;
 
+	x->is_private_file = http_caching_is_private(x);
 	if (x->request.method != HTTP_GET && x->request.method != HTTP_HEAD)
 		http_respond_text(x, &not_allowed, "this route only serves files");
 	else if (!find_target(x, head, &t))

@@ -1,3 +1,4 @@
+#include "data/http/access/caching.h"
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/hop.h"
@@ -200,6 +201,8 @@ static enum http_relay_state forward_head(
 	struct http_response response = {.status = reply->status, .upstream = reply, .head = bytes};
 	enum http_relay_state state = HTTP_RELAY_WAIT;
 
+	if (x->is_private_file && !x->proxy->is_hop) /* a member marks its own response */
+		http_caching_mark_private(x, &response);
 	if (x->chain && !http_chain_filter_response(x, &response))
 		state = HTTP_RELAY_REPLACED;
 	else if (!head_writer_response_fits(x, &response))

@@ -354,16 +354,16 @@ static bool try_names(const struct pair *p)
 {
 	const struct config_route *open = p->open.route;
 
-	if (open->n_names == 1 && audit_has_host(p->audit, p->restricted.route, open->names[0]))
-		return false;
-	if (!has_same_servers(p) ||
-		(open->n_names > 1 && !audit_is_first_try(p->audit, p->restricted, p->open)))
+	if (open->n_names > 1 && !audit_is_first_try(p->audit, p->restricted, p->open))
 		return false;
 	for (size_t i = 0; i == 0 || i < open->n_names; i++) {
 		const char *other = open->n_names > 0 ? open->names[i] : NULL;
 
-		if (!audit_has_host(p->audit, p->restricted.route, other) &&
-			try_same_path(p, other, DETOUR_NAME))
+		if (audit_has_host(p->audit, p->restricted.route, other))
+			continue;
+		if (!has_same_servers(p))
+			return false;
+		if (try_same_path(p, other, DETOUR_NAME))
 			return true;
 	}
 	return false;

@@ -239,31 +239,41 @@ static bool comes_first(const struct config_route *router, const struct config_r
 		       : router->priority > other->priority;
 }
 
-/* Adds what a site keeps of all the routers whose requests it can take, if one of them has all of its requests. */
-static struct host_rule with_routers(const struct survey *s, struct host_rule rule)
+/* Returns the next router of the host, or NULL. *at starts as the host, and *i as 0. */
+static const struct config_route *next_router(const struct config_listener *l, int *at, size_t *i)
+{
+	while (*at >= 0 && *i == l->hosts[*at].n_discovered) {
+		*at = l->hosts[*at].next;
+		*i = 0;
+	}
+	return *at >= 0 ? &l->routes[l->hosts[*at].routes[l->hosts[*at].n_routes - ++*i]] : NULL;
+}
+
+/* Adds the rules that a site of the host `own_host` keeps of every router whose requests it can take, if one of those
+ * has all of its requests. */
+static struct host_rule with_routers(const struct survey *s, struct host_rule rule, int own_host)
 {
 	const struct config_listener *l = s->listener;
 	const struct match_input in = {.listener = l, .snapshot = current_snapshot(s)};
-	const struct config_route *own = rule.route, *widest = NULL;
+	const struct config_route *own = rule.route, *widest = NULL, *r;
+	int at = hostmatch_find(l->match, s->host);
 	unsigned kept = ~0u;
 
-	for (int pass = 0; pass < 2 && own->may_get_rules && rule.outcome == HOST_SERVES; pass++)
-		for (int at = hostmatch_find(l->match, s->host); at >= 0; at = l->hosts[at].next)
-			for (size_t i = l->hosts[at].n_routes - l->hosts[at].n_discovered;
-				i < l->hosts[at].n_routes; i++) {
-				const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
+	if (!own->may_get_rules || rule.outcome != HOST_SERVES)
+		return rule;
+	for (size_t i = 0; (r = next_router(l, &at, &i));)
+		if (covers(r, own) && (!widest || comes_first(r, widest)))
+			widest = r;
+	at = hostmatch_find(l->match, s->host);
+	for (size_t i = 0; widest && (r = next_router(l, &at, &i));) {
+		bool wins = at == own_host && own->priority <= 0 &&
+			    strlen(r->path) > strlen(own->path) &&
+			    !access_protects_route(l, r, NULL, NULL, &(struct protecting_route){0});
 
-				if (pass == 0 && covers(r, own) &&
-					(!widest || comes_first(r, widest)))
-					widest = r;
-				if (pass == 1 && widest && !comes_first(widest, r) &&
-					may_overlap(r, own) &&
-					(own->priority > 0 || strlen(r->path) <= strlen(own->path)))
-					kept &= access_keeps_router(own, r, &in)
-							? refusing_rule(s, r).needs
-							: 0;
-			}
-	if (widest && kept & ~rule.needs) {
+		if (!wins && !comes_first(widest, r) && may_overlap(r, own))
+			kept &= access_keeps_router(own, r, &in) ? refusing_rule(s, r).needs : 0;
+	}
+	if (widest && kept != ~0u && kept & ~rule.needs) {
 		rule.needs |= kept;
 		rule.is_mixed = access_admits_few(access_of_route(own));
 		rule.rules.of_route = widest->rules;
@@ -279,7 +289,8 @@ static void add_candidate(struct survey *s, const struct config_host *h, size_t 
 		struct host_rule rule = route_rule(s, &s->listener->routes[h->routes[i]]);
 
 		s->all[s->n] = (struct candidate){
-			is_discovered ? rule : with_routers(s, rule), depth, i, is_discovered};
+			is_discovered ? rule : with_routers(s, rule, (int)(h - s->listener->hosts)),
+			depth, i, is_discovered};
 	}
 	s->n++;
 }

@@ -5,6 +5,7 @@
 #include "config/middleware/settings.h"
 #include "control/core/process.h"
 #include "control/monitoring/stats/access_report.h"
+#include "runtime/access/added.h"
 #include "runtime/route.h"
 
 #include <criterion/criterion.h>
@@ -216,6 +217,7 @@ static bool check_request(const struct config *c, const char *path, bool is_post
 	struct match_input in = {.host = span_str("a.test"), .request = &request};
 	const struct config_middleware *m;
 	const struct host_rule *rule;
+	struct added_rules added;
 	size_t skip;
 	int at = route_find(l, &in, &skip);
 	unsigned needs;
@@ -224,6 +226,9 @@ static bool check_request(const struct config *c, const char *path, bool is_post
 		return false;
 	m = l->routes[at].middleware;
 	needs = !m ? 0 : m->n_allow ? NEEDS_ADDRESS : m->forward_auth.url ? NEEDS_LOGIN : 0;
+	added_rules_find(&added, &l->routes[at], &in);
+	for (size_t i = 0; i < added.n; i++)
+		needs |= added.all[i].rule.rule_class == ACCESS_LOGIN ? NEEDS_LOGIN : NEEDS_ADDRESS;
 	rule = rule_for(host_access(arena, c, NULL, "a.test", NULL), path, is_post);
 	if (rule->outcome != HOST_SERVES || (rule->needs & ~needs) ||
 		(l->n_discovered == 0 && rule->needs != needs))

@@ -1,11 +1,11 @@
-/* Encodes and decodes a listener's routes and their guards, a part of its announcement
+/* Encodes and decodes a listener's routes and their rules, a part of its announcement
  * (doc/internals/protocol.md#announced-routes). Decoded strings and spans borrow from the input. */
 #ifndef HOSTMATCH_ANNOUNCED_ROUTE_H
 #define HOSTMATCH_ANNOUNCED_ROUTE_H
 
 #include "base/wire.h"
 
-/* An encoded guard is its kind and a 64-bit digest of its settings. */
+/* An encoded rule is its kind and a 64-bit digest of its settings. */
 enum { ANNOUNCED_RULE_BYTES = 9 };
 
 enum announced_rule {
@@ -25,7 +25,7 @@ enum announced_rule {
 };
 
 enum announced_route_flag {
-	/* The entry is no route. It has the listener's guards for the hosts of its pattern. */
+	/* The entry is no route. It has the listener's rules for the hosts of its pattern. */
 	ANNOUNCED_HOST_RULES = 1,
 	ANNOUNCED_EXACT = 2,	   /* the path is not a prefix */
 	ANNOUNCED_ALL_ENDINGS = 4, /* "/admin" also matches "/adminer" */

@@ -87,7 +87,7 @@ bool config_discovered_gets_route(const char *when);
  * starting for the first time, so the lack of servers is no fault. */
 bool config_backend_is_only_awaited(const struct config_backend *b);
 
-/* Removes the discovered servers, and keeps their routes and guards. A saved address may belong to another
+/* Removes the discovered servers, and keeps their routes and access rules. A saved address may belong to another
  * container by now. Call it before the configuration's servers are created. */
 void config_withhold_discovered(struct config *c);
 

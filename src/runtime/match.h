@@ -32,7 +32,7 @@ struct match_input {
 	bool skips_blocks; /* route as if no route refused its requests */
 	/* For reports, which have no real request: a route with this `match_text` meets its condition. */
 	const char *assumed_match;
-	/* Set by route_find() to a container's route whose guard the resulting route would skip. The request
+	/* Set by route_find() to a container's route whose access rule the resulting route would skip. The request
 	 * then gets 503, unless it is forwarded. */
 	const struct config_route *closed_by;
 };

@@ -320,7 +320,7 @@ static int route_once(
 }
 
 /* Routes one interpretation of the path. Returns ROUTE_BAD_PATH if a repeated or respelled header,
- * cookie or parameter could take the request past another route's guard. */
+ * cookie or parameter could take the request past another route's access rule. */
 int route_reading(const struct config_listener *listener, struct match_input *in, struct span path)
 {
 	int route = route_once(listener, in, path), other;
@@ -396,7 +396,7 @@ static enum host_rules rules_of(const struct config_listener *listener, struct s
 	return found;
 }
 
-/* Tests whether a server could take the path for that of a guarded route. "/admin/../x" normalises
+/* Tests whether a server could take the path for that of a protected route. "/admin/../x" normalises
  * to "/x", but stays under /admin for a server that does not resolve "..". On a host with match
  * conditions, an interpretation without a route may be one that a condition excludes. */
 static __attribute__((noinline)) bool may_bypass_protection(const struct config_listener *listener,
@@ -463,7 +463,7 @@ static __attribute__((noinline)) int route_irregular(const struct config_listene
 		return ROUTE_BAD_PATH;
 	rules = rules_of(listener, in->host, route);
 	/* No server reads the path of a local response. Conditions still matter, because a route
-	 * for "/a" matches "/a;x" and the regular expression that guards it may not. */
+	 * for "/a" matches "/a;x" and the regular expression that protects it may not. */
 	if (rules == RULES_NONE ||
 		(rules == RULES_PROTECTION && !config_route_has_backends(&listener->routes[route])))
 		return route;

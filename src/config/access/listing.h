@@ -1,4 +1,4 @@
-/* Lists the routes and guards of an HTTP listener in the form in which a node announces them. */
+/* Lists the routes and rules of an HTTP listener in the form in which a node announces them. */
 #ifndef CONFIG_ACCESS_LISTING_H
 #define CONFIG_ACCESS_LISTING_H
 
@@ -20,7 +20,7 @@ struct route_listing {
 void route_listing_run(const struct route_listing *listing);
 void route_listing_run_away(const struct route_listing *listing);
 
-/* Describes a route without its pattern and guards. */
+/* Describes a route without its pattern and rules. */
 struct announced_route route_listing_entry(const struct config_listener *l, size_t route);
 
 #endif

@@ -16,7 +16,7 @@ struct listener_access {
 	const struct server_set
 		*servers; /* by backend, including those that `nodes` keeps elsewhere */
 	const struct protected_paths *paths;
-	const struct rewrites *rewrites;       /* NULL: no rewritten path can reach a guard */
+	const struct rewrites *rewrites;       /* NULL: no rewritten path can reach a rule */
 	const struct refused_rewrite *refused; /* a list, for the problem rewrite_refused */
 };
 

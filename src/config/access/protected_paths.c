@@ -47,7 +47,7 @@ static void add_condition(struct listing *to, const struct config_condition *c)
 static void add_route(
 	struct listing *to, const struct config_listener *l, int host, const struct config_route *r)
 {
-	struct guarded g;
+	struct protected_target g;
 
 	if (r->path[0] || r->exact)
 		add_path(to, span_str(r->path), false);

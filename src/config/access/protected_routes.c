@@ -61,12 +61,12 @@ static void list(
 void protected_routes_add(struct protected_routes *c, const struct protected_source *source)
 {
 	struct protected_source *copy = arena_alloc(c->patterns.arena, sizeof(*copy));
-	bool guards_all = false;
+	bool protects_all = false;
 
 	*copy = *source;
 	for (const struct announced_route *e = NULL; (e = route_table_next(copy->table, e));) {
-		guards_all |= e->flags & ANNOUNCED_HOST_RULES && e->rules.n > 0;
-		if ((guards_all || e->rules.n > 0) && protected_routes_counts(e))
+		protects_all |= e->flags & ANNOUNCED_HOST_RULES && e->rules.n > 0;
+		if ((protects_all || e->rules.n > 0) && protected_routes_counts(e))
 			list(c, e->pattern, copy);
 	}
 }
@@ -102,7 +102,7 @@ struct search {
 	struct route_candidates found;
 };
 
-/* Tests whether the file has a route with this host and path, and with these kinds of guard. */
+/* Tests whether the file has a route with this host and path, and with these kinds of rule. */
 static bool is_in_file(const struct protected_request *r, const struct announced_route *route)
 {
 	struct route_candidates found;
@@ -136,8 +136,8 @@ static int lacks_any_admission(const struct search *s, struct access_set want)
 		       : access_first_lacking(s->request->rules, want, ACCESS_SAME_ADMISSION);
 }
 
-/* Listeners with different names have different audiences, so their own guards need not be equal. */
-static int lacks_host_guard(const struct search *s)
+/* Listeners with different names have different audiences, so their own rules need not be equal. */
+static int lacks_host_rule(const struct search *s)
 {
 	struct access_set want = access_decode(s->found.host_rules, span_of(NULL, 0));
 
@@ -180,7 +180,7 @@ static bool needs_limits(const struct search *s, const struct announced_route *r
 }
 
 /* Containers may differ during an update, and must not then block each other. */
-static int lacks_route_guard(const struct search *s, size_t i)
+static int lacks_route_rule(const struct search *s, size_t i)
 {
 	const struct announced_route *r = s->found.all[i];
 	struct access_set want = access_of_entry(r);
@@ -200,7 +200,7 @@ static int lacks_route_guard(const struct search *s, size_t i)
 				 needs_limits(s, r) ? ACCESS_SAME_SETTINGS : ACCESS_SAME_RULES);
 	if (kind != ACCESS_NOTHING && s->source->node && is_in_file(s->request, r))
 		kind = ACCESS_NOTHING;
-	return kind != ACCESS_NOTHING ? kind : lacks_host_guard(s);
+	return kind != ACCESS_NOTHING ? kind : lacks_host_rule(s);
 }
 
 /* A source's own discovered routes must not hide its configured ones, so it is searched twice. */
@@ -215,14 +215,14 @@ static bool search_source(struct search *s, bool with_discovered, struct protect
 
 		*ret = (struct protecting_route){s->source, r, ACCESS_NOTHING};
 		if (with_discovered == ((r->flags & ANNOUNCED_DISCOVERED) != 0))
-			ret->kind = lacks_route_guard(s, i);
+			ret->kind = lacks_route_rule(s, i);
 		if (ret->kind != ACCESS_NOTHING)
 			return true;
 	}
 	if (with_discovered || !s->found.host_entry ||
 		!protected_routes_counts(s->found.host_entry))
 		return false;
-	*ret = (struct protecting_route){s->source, s->found.host_entry, lacks_host_guard(s)};
+	*ret = (struct protecting_route){s->source, s->found.host_entry, lacks_host_rule(s)};
 	return ret->kind != ACCESS_NOTHING;
 }
 

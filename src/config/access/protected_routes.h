@@ -47,7 +47,7 @@ struct protected_request {
 struct protecting_route {
 	const struct protected_source *source;
 	const struct announced_route *entry;
-	int kind; /* of a guard that the discovered route lacks */
+	int kind; /* of a rule that the discovered route lacks */
 };
 
 /* Returns whether the discovered route must not take the request, and then fills *ret. `c` may be

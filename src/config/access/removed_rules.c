@@ -246,7 +246,7 @@ static void find_gone_hosts(struct comparison *c)
 		}
 }
 
-/* --- guards --- */
+/* --- rules --- */
 
 struct sample {
 	const struct host *host;
@@ -328,13 +328,13 @@ static bool is_lost(const struct sample *s, const struct outcome *old, const str
 	return access_keeps(&c, rule) != ACCESS_YES;
 }
 
-static void compare_guards(struct comparison *c, const struct sample *s, const struct outcome *old,
+static void compare_rules(struct comparison *c, const struct sample *s, const struct outcome *old,
 	const struct outcome *next)
 {
 	const char *host = s->host->pattern;
 	struct access_rule rule;
 
-	/* A new host does not inherit the guards of a default route to other servers. */
+	/* A new host does not inherit the rules of a default route to other servers. */
 	if ((s->host->is_gone || (host[0] && !old->entry->pattern[0] && !old->entry->path[0])) &&
 		!have_one_backend(old, next))
 		return;
@@ -357,12 +357,12 @@ static void compare_request(struct comparison *c, const struct listed *n, struct
 	if (!follow(n, s, &next) || config_route_refuses(next.route))
 		return;
 	if (n->before && follow(n->before, s, &old))
-		return compare_guards(c, &s, &old, &next);
-	/* The request is new on this listener, which may bypass the guards of another. */
+		return compare_rules(c, &s, &old, &next);
+	/* The request is new on this listener, which may bypass the rules of another. */
 	for (const struct listed *o = c->old.all; o < c->old.all + c->old.n; o++)
 		if (follow(o, s, &old) && ((old.entry->pattern[0] && next.entry->pattern[0]) ||
 						  have_one_backend(&old, &next)))
-			compare_guards(c, &s, &old, &next);
+			compare_rules(c, &s, &old, &next);
 }
 
 static void compare_path(struct comparison *c, struct sample s)

@@ -1,24 +1,24 @@
-/* Warns about rewrites that lead into a guarded path. Each route is compared with a bounded number of
- * guards for its own hosts and servers, so the time is linear. */
+/* Warns about rewrites that lead into a protected path. Each route is compared with a bounded number of
+ * rules for its own hosts and servers, so the time is linear. */
 #include "config/access/rewrites.h"
 
 #include "config/reader/keys.h"
 #include "wording/check_output.h"
 
-/* The guards of a host are listed under OWN, and under BELOW for each less specific host. */
+/* The rules of a host are listed under OWN, and under BELOW for each less specific host. */
 #define OWN "own"
 #define BELOW "below"
 
 struct search {
 	struct config_reader *reader;
 	const struct rewrites *rewrites;
-	struct config_index rules;   /* (host and group, OWN or BELOW) -> struct route_list * */
-	struct config_index guarded; /* (host, path) -> the first guarded route */
-	bool *is_reported;	     /* by route */
+	struct config_index rules; /* (host and group, OWN or BELOW) -> struct route_list * */
+	struct config_index protected_routes; /* (host, path) -> the first protected route */
+	bool *is_reported;		      /* by route */
 	const struct refused_rewrite *refused;
 };
 
-static void list_guard(struct search *s, const struct guarded *g, size_t group)
+static void list_rule(struct search *s, const struct protected_target *g, size_t group)
 {
 	const struct rewrites *w = s->rewrites;
 
@@ -32,25 +32,26 @@ static void index_host(struct search *s, int host)
 {
 	const struct rewrites *w = s->rewrites;
 	const struct config_host *h = &w->listener->hosts[host];
-	struct guarded g;
+	struct protected_target g;
 
 	for (size_t i = 0; i < h->n_routes; i++) {
 		const struct config_route *r = &w->listener->routes[h->routes[i]];
 
 		if (!rewrites_describe(w, host, r, &g))
 			continue;
-		config_index_add(&s->guarded, (size_t)host, span_str(r->path), h->routes[i]);
+		config_index_add(
+			&s->protected_routes, (size_t)host, span_str(r->path), h->routes[i]);
 		for (size_t k = 0; g.carrier && k < config_route_n_backends(g.carrier); k++)
-			list_guard(s, &g, w->servers[config_route_backend(g.carrier, k)].group);
+			list_rule(s, &g, w->servers[config_route_backend(g.carrier, k)].group);
 		if (g.carrier != r)
-			list_guard(s, &g, w->n_backends);
+			list_rule(s, &g, w->n_backends);
 	}
 }
 
-/* Tests whether a route below `open` guards the paths that become the guarded ones. That cannot be
+/* Tests whether a route below `open` protects the paths that become the protected ones. That cannot be
  * enough if `open` also matches within a segment: stripping "/api" turns "/apiadmin" into "/admin". */
 static bool is_covered(struct search *s, const struct config_route *open, const char *start,
-	const struct guarded *g)
+	const struct protected_target *g)
 {
 	size_t base = strlen(open->path);
 	char path[sizeof(g->path) + ANNOUNCED_PATH_MAX];
@@ -61,14 +62,16 @@ static bool is_covered(struct search *s, const struct config_route *open, const 
 		return true;
 	snprintf(path, sizeof(path), "%s%s", open->path, g->path + strlen(start));
 	for (size_t n = strlen(path); n > base; n--)
-		if ((!path[n] || path[n] == '/') && config_index_find(&s->guarded, (size_t)g->host,
-							    span_of(path, n)) != CONFIG_INDEX_NONE)
+		if ((!path[n] || path[n] == '/') &&
+			config_index_find(&s->protected_routes, (size_t)g->host,
+				span_of(path, n)) != CONFIG_INDEX_NONE)
 			return true;
 	return false;
 }
 
-/* Tests whether all rewritten paths belong to a route below the guarded one. */
-static bool is_overridden(const struct rewrites *w, const char *start, const struct guarded *g)
+/* Tests whether all rewritten paths belong to a route below the protected one. */
+static bool is_overridden(
+	const struct rewrites *w, const char *start, const struct protected_target *g)
 {
 	const struct config_route *r = rewrites_find_carrier(w, g->host, start);
 
@@ -88,7 +91,7 @@ static bool moves_with(const struct rewrites *w, const struct config_route *inne
 }
 
 static bool can_be_refused(
-	struct search *s, const struct config_route *open, const struct guarded *g)
+	struct search *s, const struct config_route *open, const struct protected_target *g)
 {
 	const struct rewrites *w = s->rewrites;
 
@@ -104,12 +107,12 @@ static bool can_be_refused(
 	return false;
 }
 
-/* `host` is that of `open`, or -1 to use that of each guard. */
+/* `host` is that of `open`, or -1 to use that of each rule. */
 static const struct config_route *search_list(
 	struct search *s, const struct config_route *open, int host, size_t scope, const char *key)
 {
 	const struct rewrites *w = s->rewrites;
-	struct guarded g;
+	struct protected_target g;
 
 	for (const struct route_list *e = route_list_find(&s->rules, scope, span_str(key)); e;
 		e = e->next)
@@ -140,12 +143,12 @@ static const struct config_route *find_evaded(
 
 /* Warns about a configured route, and lists any route that is refused. */
 static void report(struct search *s, const config_setting_t *routes, uint16_t open,
-	const struct config_route *guard)
+	const struct config_route *owner)
 {
 	const struct config_listener *l = s->rewrites->listener;
 	struct refused_rewrite *entry = arena_alloc(s->reader->config->arena, sizeof(*entry));
 
-	*entry = (struct refused_rewrite){s->refused, &l->routes[open], guard};
+	*entry = (struct refused_rewrite){s->refused, &l->routes[open], owner};
 	s->refused = entry;
 	if (open < l->n_routes - l->n_discovered)
 		config_warning_unlisted(s->reader, config_element(routes, open),
@@ -153,7 +156,7 @@ static void report(struct search *s, const config_setting_t *routes, uint16_t op
 			" that would bypass the protection of the "
 			"route at line %d get 403; to serve them, add a route with the same "
 			"protection for the path before the rewrite",
-			guard->line);
+			owner->line);
 }
 
 /* Reports each route once, even if it has several hosts. */
@@ -165,15 +168,15 @@ static void report_all(struct search *s, const config_setting_t *routes)
 	for (int host = 0; host < (int)l->n_hosts; host++)
 		for (size_t i = 0; i < l->hosts[host].n_routes; i++) {
 			uint16_t open = l->hosts[host].routes[i];
-			const struct config_route *guard =
+			const struct config_route *owner =
 				w->reaches[open].is_rewritten && !s->is_reported[open]
 					? find_evaded(s, &l->routes[open], host)
 					: NULL;
 
-			if (!guard)
+			if (!owner)
 				continue;
 			s->is_reported[open] = true;
-			report(s, routes, open, guard);
+			report(s, routes, open, owner);
 		}
 }
 

@@ -186,9 +186,9 @@ static const char *added_by(struct arena *arena, const struct config_listener *l
 	return added;
 }
 
-/* --- what a route guards --- */
+/* --- what a route protects --- */
 
-static bool is_guarded(const struct config_route *r)
+static bool is_protected(const struct config_route *r)
 {
 	return !r->closed && (config_route_has_backends(r) || config_route_refuses(r)) &&
 	       r->rules.n > 0;
@@ -215,12 +215,12 @@ static const struct reach *reach_at(const struct rewrites *w, const struct confi
 	return &w->reaches[r - w->listener->routes];
 }
 
-bool rewrites_describe(
-	const struct rewrites *w, int host, const struct config_route *route, struct guarded *ret)
+bool rewrites_describe(const struct rewrites *w, int host, const struct config_route *route,
+	struct protected_target *ret)
 {
 	const struct config_route *carrier;
 
-	if (!is_guarded(route))
+	if (!is_protected(route))
 		return false;
 	carrier = config_route_has_backends(route) ? route
 						   : rewrites_find_carrier(w, host, route->path);
@@ -259,9 +259,9 @@ static bool tests_reached_path(const struct config_condition *c, const struct re
 	return c->kind == CONDITION_PATH && overlaps(open, c->value);
 }
 
-/* Tests whether the guard is for all paths of the servers, and the rewrite can produce any. A fixed
- * path below such a guard is a deliberate exception, and a plain refusal is a default response. */
-static bool exposes_all(const struct reach *open, const struct guarded *g)
+/* Tests whether the rule is for all paths of the servers, and the rewrite can produce any. A fixed
+ * path below such a rule is a deliberate exception, and a plain refusal is a default response. */
+static bool exposes_all(const struct reach *open, const struct protected_target *g)
 {
 	const struct config_route *r = g->route;
 
@@ -281,9 +281,9 @@ static bool is_steerable(const struct config_condition *c)
 	       c->kind == CONDITION_HEADER || c->kind == CONDITION_COOKIE;
 }
 
-/* Tests whether the guard's author, or the operator, has published this one path on purpose. */
+/* Tests whether the rule's author, or the operator, has published this one path on purpose. */
 static bool is_published(const struct rewrites *w, const struct config_route *open,
-	const struct reach *reach, const struct guarded *g, struct span path)
+	const struct reach *reach, const struct protected_target *g, struct span path)
 {
 	const struct config_listener *l = w->listener;
 	bool is_in_file = open < l->routes + l->n_routes - l->n_discovered;
@@ -296,15 +296,15 @@ static bool is_published(const struct rewrites *w, const struct config_route *op
 		return reach->is_fixed;
 	if (!span_eq(path, span_str(reach->literal)))
 		return false;
-	/* A prefix that becomes the guarded path itself, with or without a slash, singles out no page. */
+	/* A prefix that becomes the protected path itself, with or without a slash, singles out no page. */
 	return reach->is_fixed || (g->path[0] && path.n > strlen(g->path) + 1);
 }
 
 enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct config_route *open,
-	const struct reach *reach, const struct guarded *g, struct span path)
+	const struct reach *reach, const struct protected_target *g, struct span path)
 {
 	struct access_set have = access_of_route(open), want = access_of_route(g->route);
-	/* The reach is an estimate, so a request in the guarded path counts even outside it. */
+	/* The reach is an estimate, so a request in the protected path counts even outside it. */
 	bool is_specific = g->path[0]
 				   ? path.n > 0 || overlaps(reach, g->path)
 				   : g->route->match && tests_reached_path(g->route->match, reach);
@@ -312,7 +312,7 @@ enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct confi
 	if (open == g->route || (g->is_moved && open == g->carrier) ||
 		!(is_specific || (!g->path[0] && exposes_all(reach, g))))
 		return REWRITE_PASSES;
-	/* A route with access control of its own may replace that of a guard for all paths, or of a guard
+	/* A route with access control of its own may replace that of a rule for all paths, or of a rule
 	 * that its rewrite aims at. */
 	if ((!is_specific || (g->path[0] && is_within(reach, g->path))) &&
 		(config_route_refuses(g->route) ? access_admits_few(have)
@@ -367,7 +367,7 @@ static void index_paths(struct rewrites *w, int host)
 static void index_moved(struct rewrites *w, int host)
 {
 	const struct config_host *h = &w->listener->hosts[host];
-	struct guarded g;
+	struct protected_target g;
 
 	for (size_t i = 0; i < h->n_routes; i++) {
 		if (!rewrites_describe(w, host, &w->listener->routes[h->routes[i]], &g) ||
@@ -387,15 +387,15 @@ const struct rewrites *rewrites_new(const struct config *c, struct arena *scratc
 	const struct config_listener *l, const struct server_set *servers)
 {
 	struct arena *arena = c->arena;
-	bool has_guard = false, has_rewrite = false;
+	bool has_rule = false, has_rewrite = false;
 	struct reach *reaches;
 	struct rewrites *w;
 
-	for (size_t i = 0; i < l->n_routes && !(has_guard && has_rewrite); i++) {
-		has_guard |= is_guarded(&l->routes[i]);
+	for (size_t i = 0; i < l->n_routes && !(has_rule && has_rewrite); i++) {
+		has_rule |= is_protected(&l->routes[i]);
 		has_rewrite |= reach_of(scratch, l, &l->routes[i], NULL).is_rewritten;
 	}
-	if (!has_guard || !has_rewrite)
+	if (!has_rule || !has_rewrite)
 		return NULL;
 	reaches = arena_array(arena, l->n_routes, sizeof(*reaches));
 	for (size_t i = 0; i < l->n_routes; i++)

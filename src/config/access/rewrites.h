@@ -1,4 +1,4 @@
-/* Decides whether a rewritten path reaches what another route's guard protects. The workers refuse
+/* Decides whether a rewritten path reaches what another route's rule protects. The workers refuse
  * or limit such requests (runtime/access/rewritten.h), and -c warns about the refusals. */
 #ifndef CONFIG_ACCESS_REWRITES_H
 #define CONFIG_ACCESS_REWRITES_H
@@ -16,7 +16,7 @@ struct reach {
 	bool is_rewritten;
 	bool is_moved; /* the rewrite only replaces the route's `path` with `start` */
 	const char
-		*moved_to; /* where the route's guards apply on the servers; NULL: at its `path` */
+		*moved_to; /* where the route's rules apply on the servers; NULL: at its `path` */
 	const struct config_middleware *last; /* the last group that rewrites the path, or NULL */
 	const char *literal; /* the result to which the client has contributed nothing */
 	bool is_fixed;	     /* the rewrite is meant to have no other result */
@@ -26,7 +26,7 @@ struct reach {
 };
 
 /* A route that refuses or limits requests for some servers. */
-struct guarded {
+struct protected_target {
 	const struct config_route *route;
 	/* The route itself or, for a refusal, the one that would otherwise get its path. May be NULL. */
 	const struct config_route *carrier;
@@ -50,12 +50,12 @@ struct rewrites {
 	size_t n_backends;
 	const char *added;	   /* the prefix that the listener adds */
 	struct config_index paths; /* (host, path) -> the first backend route */
-	/* (host and group, struct guarded.path) -> struct route_list * of moved carriers */
+	/* (host and group, struct protected_target.path) -> struct route_list * of moved carriers */
 	struct config_index moved;
 	size_t longest_moved;
 };
 
-/* Returns NULL if the listener lacks rewrites or guarded routes. */
+/* Returns NULL if the listener lacks rewrites or protected routes. */
 const struct rewrites *rewrites_new(const struct config *c, struct arena *scratch,
 	const struct config_listener *l, const struct server_set *servers);
 
@@ -64,16 +64,16 @@ const struct rewrites *rewrites_new(const struct config *c, struct arena *scratc
 const char *rewrites_apply(struct arena *arena, const struct config_listener *l,
 	const struct config_route *route, const char *path, unsigned *ret_missed);
 
-/* Describes what a route guards for requests to a host. Returns false if it guards nothing. */
-bool rewrites_describe(
-	const struct rewrites *w, int host, const struct config_route *route, struct guarded *ret);
+/* Describes what a route protects for requests to a host. Returns false if it protects nothing. */
+bool rewrites_describe(const struct rewrites *w, int host, const struct config_route *route,
+	struct protected_target *ret);
 
 enum rewrite_verdict { REWRITE_PASSES, REWRITE_LIMITED, REWRITE_REFUSED };
 
-/* Decides about requests that `open` rewrites to the guarded path, if both have the same servers.
+/* Decides about requests that `open` rewrites to the protected path, if both have the same servers.
  * `path` is one request's rewritten path. If it is empty, the verdict is for all of `reach`. */
 enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct config_route *open,
-	const struct reach *reach, const struct guarded *g, struct span path);
+	const struct reach *reach, const struct protected_target *g, struct span path);
 
 /* Returns the backend route with the longest prefix of the path, or NULL. */
 const struct config_route *rewrites_find_carrier(
@@ -96,7 +96,7 @@ void route_list_add(struct config_index *index, size_t scope, const char *key,
 
 struct refused_rewrite {
 	const struct refused_rewrite *next;
-	const struct config_route *route, *guard;
+	const struct config_route *route, *owner;
 };
 
 /* Returns the routes whose rewritten requests can be refused. Warns about the configured ones. */

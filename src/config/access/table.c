@@ -270,7 +270,7 @@ void route_table_find(
 	const struct route_table *t, const struct route_query *q, struct route_candidates *ret)
 {
 	struct search s = {.query = q, .is_complete = true};
-	const struct entry *guards = NULL;
+	const struct entry *rules = NULL;
 
 	for (size_t i = 0; i <= q->host.n; i++) {
 		const struct host *h = i == 0 || i == q->host.n || q->host.p[i] == '.'
@@ -279,11 +279,11 @@ void route_table_find(
 
 		if (!h)
 			continue;
-		guards = guards ? guards : h->rules;
+		rules = rules ? rules : h->rules;
 		if (h->routes)
 			search_host(t, h, i, &s);
 	}
-	ret->host_rules = guards ? guards->route.rules : span_str("");
-	ret->host_entry = guards ? &guards->route : NULL;
+	ret->host_rules = rules ? rules->route.rules : span_str("");
+	ret->host_entry = rules ? &rules->route : NULL;
 	collect(&s, ret);
 }

@@ -1,4 +1,4 @@
-/* A searchable copy of one listener's routes and guards, in the form in which a node announces them.
+/* A searchable copy of one listener's routes and rules, in the form in which a node announces them.
  * A search costs one hash lookup per label of the host and per length of a listed path. Build a
  * table on one thread; any thread may then search it. */
 #ifndef CONFIG_ACCESS_TABLE_H

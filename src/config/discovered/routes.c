@@ -152,8 +152,8 @@ static bool is_for(const config_setting_t *router, const struct config_listener 
 		       (l->mode == MODE_HTTP && has_text(router, "mode", CONFIG_MODE_AWAY)));
 }
 
-/* Middleware that does not load may be a guard, so the route then gives way to no other. */
-static void keep_guards(struct adding *a, const config_setting_t *s, struct config_route *route)
+/* Middleware that does not load may be an access rule, so the route then gives way to no other. */
+static void keep_rules(struct adding *a, const config_setting_t *s, struct config_route *route)
 {
 	const config_setting_t *away = config_member(s, "away");
 	struct config_route with;
@@ -231,7 +231,7 @@ static bool read_format_2(struct adding *a, const config_setting_t *s, struct co
 		ret->closed = why;
 	} else if (config_member(s, "closed")) {
 		ret->closed = arena_strdup(a->own.arena, string_of(config_member(s, "closed")));
-		keep_guards(a, s, ret);
+		keep_rules(a, s, ret);
 		read_awaited(a, s, ret);
 	} else {
 		open_route(a, config_member(s, "then"), ret);

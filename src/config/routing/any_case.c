@@ -28,7 +28,7 @@ static const char *expression_of(struct arena *arena, const struct config_condit
 	return text;
 }
 
-/* Returns whether *c has changed. A path under `not` is an exception to the guard, and stays narrow. */
+/* Returns whether *c has changed. A path under `not` is an exception to the access rule, and stays narrow. */
 static bool widen(struct config_reader *r, const config_setting_t *s, struct config_condition *c)
 {
 	struct config_condition *children;

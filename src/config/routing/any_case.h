@@ -1,4 +1,4 @@
-/* Widens a guarded route to all letter cases of its paths, because many servers ignore case. */
+/* Widens a protected route to all letter cases of its paths, because many servers ignore case. */
 #ifndef CONFIG_ROUTING_ANY_CASE_H
 #define CONFIG_ROUTING_ANY_CASE_H
 

@@ -119,7 +119,7 @@ static void inherit_middleware(const struct site *s, size_t i)
 /* --- entries --- */
 
 /* A limit does not count on a public entry, which would then open more spellings of its path. */
-static bool adds_guard(const struct config_route *entry)
+static bool adds_rule(const struct config_route *entry)
 {
 	const struct config_middleware *m = entry->middleware;
 
@@ -133,8 +133,8 @@ static bool adds_guard(const struct config_route *entry)
 	return config_route_refuses(entry);
 }
 
-/* Tests whether an entry may bring guards back to a part of a public entry. */
-static bool restores_guard(const struct site *s, const struct config_route *entry)
+/* Tests whether an entry may bring access rules back to a part of a public entry. */
+static bool restores_rule(const struct site *s, const struct config_route *entry)
 {
 	for (size_t k = 1; !entry->is_public && k < s->n; k++)
 		if (s->routes[k].is_public && s->routes[k].path[0] &&
@@ -167,7 +167,7 @@ static bool uses(const struct config_middleware *m, const struct config_middlewa
 
 /* Otherwise an entry for /admin/upload would open a part of /admin. `written` has each entry's group as it
  * was read, so that the order of the entries does not matter. */
-static void keep_guards_above(
+static void keep_rules_above(
 	const struct site *s, size_t i, const struct config_middleware *written)
 {
 	struct config_route *entry = &s->routes[i];
@@ -176,7 +176,7 @@ static void keep_guards_above(
 		const struct config_middleware *from = &written[at];
 		struct config_middleware *m;
 
-		/* The guards of a public entry replace the site's, and only for that entry. */
+		/* The access rules of a public entry replace the site's, and only for that entry. */
 		if (!from->protects || s->routes[at].is_public)
 			continue;
 		m = group_of(s->reader, entry);
@@ -198,12 +198,12 @@ static void complete_site(const struct site *s)
 		s->routes[i].nesting = (unsigned)i;
 		if (s->routes[i].middleware)
 			written[i] = *s->routes[i].middleware;
-		if (adds_guard(&s->routes[i]) || restores_guard(s, &s->routes[i]))
+		if (adds_rule(&s->routes[i]) || restores_rule(s, &s->routes[i]))
 			config_route_ignore_case(s->reader, site_setting(s, i), &s->routes[i]);
 		raise_block(s, i);
 	}
 	for (size_t i = 1; i < s->n; i++) {
-		keep_guards_above(s, i, written);
+		keep_rules_above(s, i, written);
 		if (s->routes[0].middleware)
 			inherit_middleware(s, i);
 	}

@@ -13,7 +13,7 @@ enum http_diversion {
 	HTTP_LOCAL,
 	HTTP_DIVERTED,	  /* the request goes to another member */
 	HTTP_UNAVAILABLE, /* its route is on members that cannot serve it */
-	/* Guards or `forward` rule those members out. The local middleware runs before the 503. */
+	/* Access rules or `forward` rule those members out. The local middleware runs before the 503. */
 	HTTP_FORBIDDEN,
 };
 

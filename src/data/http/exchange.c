@@ -390,7 +390,7 @@ static bool is_denied(const struct http_exchange *x)
 	return l->n_deny > 0 && addr_set_has(l->deny_set, &x->client);
 }
 
-/* Applies the listener's guards to a request that has moved to it, or has waited. Returns false after
+/* Applies the listener's access rules to a request that has moved to it, or has waited. Returns false after
  * refusing it. */
 static bool admit_again(struct http_exchange *x, struct span bytes)
 {

@@ -266,7 +266,7 @@ void http_exchange_undo_middleware(struct http_exchange *x);
  * Returns false, and changes nothing, if its listener is gone. */
 bool http_exchange_renew_route(struct http_exchange *x);
 
-/* Handles x->received like a new request, with all guards. */
+/* Handles x->received like a new request, with all access rules. */
 void http_exchange_begin_again(struct http_exchange *x);
 
 /* Describes a request of this exchange for route_find(), apart from its head. `host` has room for

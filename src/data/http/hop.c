@@ -169,7 +169,7 @@ bool http_hop_admit(struct http_exchange *x)
 	x->peer_node = c->hop->header.from;
 	x->deliveries = c->hop->header.terms.deliveries;
 	x->spread.is_received = x->spread.is_counted = c->hop->header.flags & HOP_SPREAD;
-	/* Both nodes must derive the same client from client_address. Otherwise this node's guards
+	/* Both nodes must derive the same client from client_address. Otherwise this node's access rules
 	 * would check another address than the sender's, and could admit a client that those
 	 * refuse. */
 	addr_to_ipv6(&x->client, visitor);

@@ -1,6 +1,6 @@
 /* The serving side of a forwarded request (doc/internals/protocol.md#forwarded-requests). A
  * connection from a member speaks HTTP/1.1. Before each request it takes on the listener and the
- * addresses of the real client, so that routes, guards and logs treat the request as a direct one. */
+ * addresses of the real client, so that routes, access rules and logs treat the request as a direct one. */
 #ifndef DATA_HTTP_HOP_H
 #define DATA_HTTP_HOP_H
 
@@ -52,7 +52,7 @@ uint64_t http_hop_limit_id(const struct http_exchange *x, const struct config_re
 /* Lists the shared rate limits of a request that has passed its middleware. */
 void http_hop_list_limits(const struct http_exchange *x, struct hop_limits *list);
 
-/* Applies the listener's connection guards to the real client. Returns false after responding. */
+/* Applies the listener's connection access rules to the real client. Returns false after responding. */
 bool http_hop_admit(struct http_exchange *x);
 
 /* Declines a request that this node cannot serve, before any middleware counts it. Returns whether it

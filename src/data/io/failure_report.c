@@ -173,7 +173,7 @@ static bool limits_by_source(const struct failure_facts *facts)
 	return n == 0;
 }
 
-/* Returns the clue for a guard that may have judged a proxy in place of its visitor, or NULL. */
+/* Returns the clue for an access rule that may have judged a proxy in place of its visitor, or NULL. */
 static const char *proxy_clue(const struct failure_facts *facts)
 {
 	const struct config_listener *l = facts->listener;

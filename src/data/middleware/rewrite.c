@@ -40,7 +40,7 @@ static enum middleware_result rewrite_path(
 			conf, span_of(clean, http_path_clean(path, clean)), x->path_stripped, &w);
 	if (result < REGEX_NO_MATCH)
 		return refuse(x, result);
-	/* The guard check cannot infer this from the path, because a client can imitate a replacement. */
+	/* The check of the result cannot infer this from the path, because a client can imitate a replacement. */
 	if (conf->substitution.pattern)
 		middleware_count_regex(x, w.has_regex_matched);
 	if (result == REGEX_NO_MATCH)

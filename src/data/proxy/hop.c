@@ -648,7 +648,8 @@ static enum http_proxy_state move_on(struct http_exchange *x)
 	x->handler = &http_proxy_handler;
 	if (!x->hop->waits)
 		http_exchange_route_again(x);
-	else if (http_exchange_renew_route(x)) /* the guards may have changed during the wait */
+	else if (http_exchange_renew_route(
+			 x)) /* the access rules may have changed during the wait */
 		http_exchange_begin_again(x);
 	else
 		return http_proxy_give_up(x, 503, END_NO_SERVER, NULL);

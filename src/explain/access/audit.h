@@ -1,5 +1,5 @@
-/* Finds the ways around the guards of a configuration
- * (doc/internals/access-rules.md#the-check-for-unprotected-routes). It makes up requests that a guard is
+/* Finds the ways around the rules of a configuration
+ * (doc/internals/access-rules.md#the-check-for-unprotected-routes). It makes up requests that a rule is
  * meant for, and gives them to the workers' own route lookup. */
 #ifndef EXPLAIN_ACCESS_AUDIT_H
 #define EXPLAIN_ACCESS_AUDIT_H
@@ -10,7 +10,7 @@
 enum finding_kind {
 	FINDING_UNPROTECTED,
 	FINDING_OVERRIDE, /* the route replaces a container's router for `host`; there is no example */
-	FINDING_LEFT_OUT, /* the route has a starred path, and gets no requests because of the door */
+	FINDING_LEFT_OUT, /* the route has a starred path, and gets no requests because of the finding */
 };
 
 struct audit_finding {
@@ -21,14 +21,14 @@ struct audit_finding {
 	enum finding_kind kind;
 };
 
-/* Searches a configuration that has just been loaded, or does nothing if `c` is NULL. A door into a site with
- * `paths` is an error: this then frees `c` and returns NULL. Other doors become warnings and c->findings.
+/* Searches a configuration that has just been loaded, or does nothing if `c` is NULL. A way into a site with
+ * `paths` is an error: this then frees `c` and returns NULL. Other findings become warnings and c->findings.
  * A starred route may be left out instead (stars.c), so no configuration may serve without this search.
- * A door that involves a container's labels is never an error.
+ * A finding that involves a container's labels is never an error.
  * The search can take a large part of a second, so the control thread must not call it. */
 struct config *audit_check(struct config *c, struct config_report *report);
 
-/* Does the same for a file that runs already, whose doors are never errors. Refusing it would close none. */
+/* Does the same for a file that runs already, whose findings are never errors. Refusing it would close none. */
 struct config *audit_running(struct config *c, struct config_report *report);
 
 #endif

@@ -1,4 +1,4 @@
-/* Finds the routes that take requests which the guard of another route is meant for. A guard is meant for
+/* Finds the routes that take requests which the rule of another route is meant for. A rule is meant for
  * the requests that its route matches, and for those that bring the same path to the same servers under
  * another name of the site, through another listener or by a rewrite. */
 #include "explain/access/internal.h"
@@ -62,7 +62,7 @@ static bool is_same_site(const struct pair *p)
 	return config_route_site(p->restricted.route) == config_route_site(p->open.route);
 }
 
-/* A guard for all of a wildcard, or of all names, is a site of its own. */
+/* A rule for all of a wildcard, or of all names, is a site of its own. */
 static bool is_other_site(const struct pair *p, const struct config_route *restricted)
 {
 	const struct config_listener *l = p->open.listener;
@@ -181,16 +181,16 @@ static bool is_refused_after_rewrite(struct audit *s, struct route_ref w)
 {
 	struct match_input in = sample_input(s->sample, w.listener);
 	struct config_listener own = sample_listener(s->sample, w.listener);
-	struct listener_access protection = *own.access;
+	struct listener_access access = *own.access;
 	struct added_rules limits;
 	struct rewrites rewrites;
 
 	if (!audit_reach_of(w))
 		return false;
-	rewrites = *protection.rewrites;
+	rewrites = *access.rewrites;
 	rewrites.listener = &own;
-	protection.rewrites = &rewrites;
-	own.access = &protection;
+	access.rewrites = &rewrites;
+	own.access = &access;
 	return rewritten_predict(s->scratch, &own, (int)(w.route - own.routes), &in, &limits);
 }
 
@@ -205,7 +205,7 @@ static bool keeps_rules(const struct pair *p)
 	return added_rules_have(&added, p->restricted.route);
 }
 
-/* Reports the current request, which takes the open route, if it gets past the guard. */
+/* Reports the current request, which takes the open route, if it gets past the rule. */
 static bool gets_through(const struct pair *p, enum detour detour)
 {
 	int evaded = audit_evaded(p->restricted, p->open, &p->audit->sample->client);
@@ -308,7 +308,7 @@ static bool try_rewrites(const struct pair *p)
 
 /* --- pairs of routes --- */
 
-/* Returns the route whose servers a guard protects. For a block, that is the one behind it. */
+/* Returns the route whose servers a rule protects. For a block, that is the one behind it. */
 static const struct config_route *protected_by(const struct pair *p)
 {
 	const struct config_listener *l = p->restricted.listener;
@@ -330,7 +330,7 @@ static const struct config_route *protected_by(const struct pair *p)
 	return restricted;
 }
 
-/* Scans the host's routes if the guard is a block, so test this last. */
+/* Scans the host's routes if the rule is a block, so test this last. */
 static bool has_same_servers(const struct pair *p)
 {
 	return audit_share_servers(p->audit, protected_by(p), p->open.route);

@@ -66,7 +66,7 @@ static bool is_own(const struct attempt *a, struct route_ref w, const struct acc
 		       a->enough;
 }
 
-/* Tests whether `open` singles out some of the guard's paths. Its author then knew of the guard. */
+/* Tests whether `open` singles out some of the rule's paths. Its author then knew of the rule. */
 static bool is_exception(struct route_ref restricted, struct route_ref open)
 {
 	return config_route_site(open.route) == restricted.route ||

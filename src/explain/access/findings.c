@@ -1,4 +1,4 @@
-/* The limits, results and common questions of the search for open doors. */
+/* The limits, results and common questions of the audit. */
 #include "explain/access/internal.h"
 
 #include "config/discovery.h"
@@ -38,16 +38,16 @@ void audit_add(struct audit *s, enum finding_kind kind, struct config_place at, 
 	const char *text)
 {
 	struct arena *arena = s->config->arena;
-	struct audit_finding *door = arena_alloc(arena, sizeof(*door));
+	struct audit_finding *finding = arena_alloc(arena, sizeof(*finding));
 
-	door->place = arena_printf(arena, "%s:%u", at.file, at.line);
-	door->host = host ? arena_strdup(arena, host) : NULL;
-	door->text = arena_strdup(arena, text);
-	door->kind = kind;
-	*s->last = door;
-	s->last = &door->next;
+	finding->place = arena_printf(arena, "%s:%u", at.file, at.line);
+	finding->host = host ? arena_strdup(arena, host) : NULL;
+	finding->text = arena_strdup(arena, text);
+	finding->kind = kind;
+	*s->last = finding;
+	s->last = &finding->next;
 	s->n_findings += kind != FINDING_LEFT_OUT; /* the screening must not stop at FINDINGS_MAX */
-	config_report_warn(s->report, arena_printf(s->scratch, "%s: %s%s", door->place,
+	config_report_warn(s->report, arena_printf(s->scratch, "%s: %s%s", finding->place,
 					      kind == FINDING_LEFT_OUT ? "" : "open door: ", text));
 }
 
@@ -120,7 +120,7 @@ bool audit_has_paths(struct route_ref w)
 
 const char *audit_mark_advice(struct route_ref open)
 {
-	/* In `paths`, the mark also drops the guards that the entry has now. */
+	/* In `paths`, the mark also drops the rules that the entry has now. */
 	return open.route->nesting && audit_is_restricted(open)
 		       ? ", or, if this is intended, set public = true here and repeat the "
 			 "inherited access rules that should stay"

@@ -31,7 +31,7 @@ static bool is_same_site(struct route_ref a, struct route_ref b)
 	return config_route_site(a.route) == config_route_site(b.route);
 }
 
-/* Tests whether the guard of a whole directory also covers a folder inside it. */
+/* Tests whether the rule of a whole directory also covers a folder inside it. */
 static bool covers(struct audit *s, const struct secret *secret, const char *folder)
 {
 	const struct config_route *restricted = secret->restricted.route;
@@ -99,7 +99,7 @@ static void try_folder(struct audit *s, const struct secret *secret, struct rout
 				: ", or set public = true on this site if this is intended"));
 }
 
-/* Returns false if the current visit is no request for a file that reaches the guard. */
+/* Returns false if the sample is no request for a file that reaches the rule. */
 static bool find_secret(struct audit *s, struct sample_plan *plan, struct secret *secret)
 {
 	const char *path = s->sample->path, *root = secret->carrier->files->root;

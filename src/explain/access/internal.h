@@ -1,4 +1,4 @@
-/* The parts of the search for open doors. */
+/* The parts of the audit. */
 #ifndef EXPLAIN_ACCESS_INTERNAL_H
 #define EXPLAIN_ACCESS_INTERNAL_H
 
@@ -39,12 +39,12 @@ enum { WORK_LOOK = 1, WORK_TRY = 50 };
 /* Counts work. Returns false once the search has reached one of its limits. */
 bool audit_spend(struct audit *s, size_t work);
 
-/* Lists a door. If `host` is not NULL, it is that of the example request. */
+/* Lists a finding. If `host` is not NULL, it is that of the example request. */
 void audit_add(struct audit *s, enum finding_kind kind, struct config_place at, const char *host,
 	const char *text);
 
-/* Lists a door at `open`, with s->sample as the subject of `predicate`. A file that a release has loaded must
- * keep loading, so a new kind of door cannot be an error. */
+/* Lists a finding at `open`, with s->sample as the subject of `predicate`. A file that a release has loaded must
+ * keep loading, so a new kind of finding cannot be an error. */
 void audit_add_sample(struct audit *s, struct route_ref open, bool is_error, const char *predicate);
 
 /* A pair of routes is listed only once. */
@@ -54,11 +54,11 @@ void audit_mark_reported(struct audit *s, struct route_ref restricted, struct ro
 /* Returns true once for each pair of routes. */
 bool audit_is_first_try(struct audit *s, struct route_ref restricted, struct route_ref open);
 
-/* Tests whether a final star affects the route's path, rules or rewrite. Its doors are then never errors,
+/* Tests whether a final star affects the route's path, rules or rewrite. Its findings are then never errors,
  * because a stored revision can have them, and cannot be edited. */
 bool audit_depends_on_star(struct route_ref w);
 
-/* Tests whether this pass of the search looks at the doors through a route. */
+/* Tests whether this pass of the search looks at the findings through a route. */
 bool audit_examines(const struct audit *s, struct route_ref open);
 
 /* Tests whether the route is a site with `paths`, or one of its entries. */
@@ -77,7 +77,7 @@ bool audit_share_servers(
 /* Tests whether a route reveals something without saying that this is intended. */
 bool audit_is_candidate(struct route_ref w);
 
-/* Tests whether the route serves anything that a guard could protect. */
+/* Tests whether the route serves anything that a rule could protect. */
 bool audit_has_content(const struct config_route *r);
 
 /* Tests whether `open` leads to a login service that `restricted` asks. */
@@ -140,6 +140,12 @@ void audit_clients_of_lists(
 /* Samples the networks that a condition tests. `c` may be NULL. */
 void audit_clients_of_condition(struct clients *to, const struct config_condition *c);
 
+/* --- proxies.c --- */
+
+/* List a route whose allow list, or whose condition on the client, admits a proxy in place of its visitors. */
+void audit_check_proxy_lists(struct audit *s, struct route_ref w);
+void audit_check_proxy_condition(struct audit *s, struct route_ref w);
+
 /* --- ipv6.c --- */
 
 /* Lists a route that denies all of IPv4, and admits IPv6. */
@@ -151,7 +157,7 @@ void audit_check_ipv6(struct audit *s, struct route_ref w);
 bool audit_has_host(struct audit *s, const struct config_route *r, const char *pattern);
 int audit_first_host(const struct config_listener *l, const char *pattern);
 
-/* Returns NULL unless the route rewrites paths on a listener with guards. */
+/* Returns NULL unless the route rewrites paths on a listener with rules. */
 const struct reach *audit_reach_of(struct route_ref w);
 
 /* Lists `open` once if it takes a request that `restricted` is meant for. Both serve the pattern `host`. */
@@ -160,7 +166,7 @@ void audit_try_pair(
 
 /* --- pairs.c --- */
 
-/* Lists the routes that take requests which the guard of another is meant for, or that serve its files. */
+/* Lists the routes that take requests which the rule of another is meant for, or that serve its files. */
 void audit_find_bypasses(struct audit *s);
 
 /* --- stars.c --- */
@@ -168,20 +174,20 @@ void audit_find_bypasses(struct audit *s);
 /* Leaves out the starred routes that must not apply, and then clears s->is_screening. */
 void audit_screen_stars(struct audit *s);
 
-/* The screening calls this in place of listing a door, which `text` describes. */
+/* The screening calls this in place of listing a finding, which `text` describes. */
 void audit_leave_out(struct audit *s, struct route_ref open, bool is_error, const char *text);
 
 /* Tests for an entry of `paths` with a login or an allow list. It is left out only if it takes requests away
  * from the route with the other rule. */
 bool audit_inherits_admission(struct route_ref w);
 
-/* Tests whether leaving out `open` protects anything, now that s->sample gets past the guard through it. */
+/* Tests whether leaving out `open` protects anything, now that s->sample gets past the rule through it. */
 bool audit_leaving_out_helps(
 	const struct audit *s, struct route_ref restricted, struct route_ref open, int evaded);
 
 /* --- folders.c --- */
 
-/* Lists the routes with another folder that contains what the guard protects. */
+/* Lists the routes with another folder that contains what the rule protects. */
 void audit_check_folders(struct audit *s, struct route_ref restricted);
 
 /* --- labels.c --- */
@@ -198,17 +204,17 @@ bool audit_names_host_of(const struct config_route *r, const struct config_route
 bool audit_labels_serve(
 	const struct audit *s, const struct config_listener *l, const struct config_route *router);
 
-/* Tests whether the labels alone exempt s->sample from the guard, which is on the pattern `host`. One of the
+/* Tests whether the labels alone exempt s->sample from the rule, which is on the pattern `host`. One of the
  * two routes is a router. */
 bool audit_labels_intend(
 	struct audit *s, struct route_ref restricted, struct route_ref open, const char *host);
 
-/* Lists the doors between the file and the routers of an HTTP listener. */
+/* Lists the findings between the file and the routers of an HTTP listener. */
 void audit_find_in_labels(struct audit *s, const struct config_listener *l);
 
 /* --- overrides.c --- */
 
-/* Lists a site that replaces the router without the same guards, or that evades its ClientIP() rule. Both
+/* Lists a site that replaces the router without the same rules, or that evades its ClientIP() rule. Both
  * serve the pattern `host` on one listener. Returns whether it has listed the site. */
 bool audit_check_override(
 	struct audit *s, struct route_ref router, struct route_ref site, const char *host);

@@ -69,7 +69,7 @@ bool audit_labels_intend(
 			ACCESS_NOTHING)
 		return true;
 
-	/* See what the same request meets on the guard's host and listener. */
+	/* See what the same request meets on the restricted route's host and listener. */
 	memcpy(own, v->host, sizeof(own));
 	sample_host(host, v->host);
 	router = sample_router(v, restricted.listener);
@@ -91,13 +91,13 @@ struct sibling {
 };
 
 /* A router for noop@internal looks like a block, but usually only carries a redirect. */
-static bool guards_servers(const struct config_route *router)
+static bool protects_servers(const struct config_route *router)
 {
 	return config_route_has_backends(router) && router->middleware &&
 	       router->middleware->protects;
 }
 
-/* Tries each as the guard of the other. Both serve the pattern `host`. */
+/* Tries each as the restricted one. Both serve the pattern `host`. */
 static void try_site(struct audit *s, struct route_ref router, struct route_ref site,
 	const char *host, const struct sibling *siblings)
 {
@@ -110,9 +110,9 @@ static void try_site(struct audit *s, struct route_ref router, struct route_ref 
 			audit_names_host_of(site.route, router.route)))
 		return;
 	if (!(is_local && audit_check_override(s, router, site, host)) &&
-		guards_servers(router.route))
+		protects_servers(router.route))
 		audit_try_pair(s, router, site, host);
-	/* On the site's own hosts, config/access/protected_routes.h keeps routers from guarded paths. */
+	/* On the site's own hosts, config/access/protected_routes.h keeps routers from protected paths. */
 	for (; siblings && is_local && audit_is_restricted(site) && audit_spend(s, WORK_LOOK);
 		siblings = siblings->next)
 		if (!audit_has_host(s, site.route, host_of(siblings->route)))

@@ -17,7 +17,7 @@ static const char *label_of(struct audit *s, const struct config_middleware *m)
 	return arena_printf(s->scratch, "%.*s", (int)strcspn(name, "."), name);
 }
 
-/* Lists the router's guards that the site does not keep, each after ", ". */
+/* Lists the router's rules that the site does not keep, each after ", ". */
 static const char *ignored_middleware(
 	struct audit *s, struct route_ref router, struct route_ref site)
 {
@@ -39,7 +39,7 @@ static const char *ignored_middleware(
 }
 
 /* Middleware that did not load cannot be compared, so any login or allow list stands in for it. */
-static bool drops_unknown_guard(struct route_ref router, struct route_ref site)
+static bool drops_unknown_rule(struct route_ref router, struct route_ref site)
 {
 	return router.route->closed_by == CLOSED_BY_MIDDLEWARE &&
 	       access_restricts(audit_rules(site), ACCESS_ANY_RULE) != ACCESS_YES &&
@@ -132,7 +132,7 @@ bool audit_check_override(
 		return false;
 	is_replaced = access_covers_router(site.route, router.route) &&
 		      takes_requests(s, router, site, plan);
-	if (is_replaced && drops_unknown_guard(router, site)) {
+	if (is_replaced && drops_unknown_rule(router, site)) {
 		add_override(s, router, site, host,
 			"middleware that cannot be applied and may be an access rule",
 			"add a login or an allow list");

@@ -97,7 +97,7 @@ static void try_own_host(
 		try_list(s, w, host, find(s, h, by_servers, servers_key(s, w.route, i)), true);
 }
 
-/* Pairs a route with the configured routes of host `at`, each as the guard. */
+/* Pairs a route with the configured routes of host `at`, each as the restricted one. */
 static void try_host(struct audit *s, struct route_ref w, const char *host,
 	const struct config_listener *l, int at)
 {

@@ -47,7 +47,7 @@ static bool encloses(const struct config_route *next, const struct config_route 
 	       site_is_within(entry, next);
 }
 
-/* Tests whether the site of an entry gets past the guard anyway, and the entry adds nothing to that. */
+/* Tests whether the site of an entry gets past the rule anyway, and the entry adds nothing to that. */
 static bool site_evades_too(const struct audit *s, struct route_ref restricted,
 	struct route_ref open, struct route_ref next)
 {
@@ -113,7 +113,7 @@ void audit_leave_out(struct audit *s, struct route_ref open, bool is_error, cons
 	const char *path = r->private_path ? "..." : r->path[0] ? r->path : "/";
 	const char *host = arena_strdup(s->scratch, s->sample->host);
 
-	/* A door that would be an error without the star must not open with it. */
+	/* A finding that would be an error without the star must not open with it. */
 	if (!is_error && keeps_up_rule(s, open))
 		return;
 	audit_add(s, FINDING_LEFT_OUT,

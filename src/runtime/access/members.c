@@ -88,7 +88,7 @@ enum route_test member_rules_has_condition(void *condition, const struct announc
 								: ROUTE_TEST_FAILS;
 }
 
-/* Looks up a typical request of one of this node's routes in both tables. A member that guards it too
+/* Looks up a typical request of one of this node's routes in both tables. A member that protects it too
  * refuses the rewritten requests itself. `rewriting` is the protection of its rewriting route. */
 static bool lacks_rules_of(struct announced_route route, struct span host,
 	const struct route_table *ours, const struct route_table *theirs,
@@ -113,7 +113,7 @@ static bool lacks_rules_of(struct announced_route route, struct span host,
 	       access_lacks(route_candidate_rules(&found, 0), want, ACCESS_SAME_LIMIT_KINDS);
 }
 
-/* An error response for all remaining paths is a default, and no guard. */
+/* An error response for all remaining paths is a default, and no rule. */
 static bool may_protect(const struct config_route *r)
 {
 	if (config_route_lacks_container(r))

@@ -14,16 +14,16 @@ struct own_request {
 	struct match_input *in;
 };
 
-/* Tests whether a member's listener has all guards that this node has for the request, with equal
- * settings. If conditions leave several routes possible, each must have those guards. Fails if one of
+/* Tests whether a member's listener has all rules that this node has for the request, with equal
+ * settings. If conditions leave several routes possible, each must have those rules. Fails if one of
  * the two nodes requires a client certificate. */
 bool member_rules_are_kept(const struct route_candidates *theirs, const struct own_request *own);
 
-/* Tests whether one of those routes has a guard that this node lacks for the request. */
+/* Tests whether one of those routes has a rule that this node lacks for the request. */
 bool member_rules_are_exceeded(
 	const struct route_candidates *theirs, const struct own_request *own);
 
-/* Tests whether the member may rewrite the request's path, and lacks a guard that this node has on
+/* Tests whether the member may rewrite the request's path, and lacks a rule that this node has on
  * another path of the host. `ours` is the announced table of own->listener, and `found` has the request's
  * routes in `theirs`. */
 bool member_rules_rewrite_may_evade(const struct route_table *ours,

@@ -26,7 +26,7 @@ bool rewritten_needs_check(
 }
 
 /* Tests whether the rules of `g` leave out the rewritten path, although it is a spelling of `path`. */
-static bool is_exception(const struct check *c, const struct guarded *g, struct span path)
+static bool is_exception(const struct check *c, const struct protected_target *g, struct span path)
 {
 	const struct config_listener *l = c->rewrites->listener;
 	int taker;
@@ -40,16 +40,17 @@ static bool is_exception(const struct check *c, const struct guarded *g, struct 
 
 /* Routes the path that a client would request to reach the same resource, through `carrier` or else
  * without a rewrite. */
-static bool is_guarded(const struct check *c, struct span path, const struct config_route *carrier)
+static bool is_protected(
+	const struct check *c, struct span path, const struct config_route *carrier)
 {
 	const struct config_listener *l = c->rewrites->listener;
 	int found = route_reading(l, c->in, path);
 	enum rewrite_verdict verdict;
-	struct guarded g;
+	struct protected_target g;
 
 	if (found < 0)
 		return found != ROUTE_NONE;
-	if (&l->routes[found] == c->route) /* the request passes these guards anyway */
+	if (&l->routes[found] == c->route) /* the request passes these rules anyway */
 		return false;
 	if (!rewrites_describe(c->rewrites, c->host, &l->routes[found], &g) ||
 		carrier != (g.is_moved ? g.carrier : NULL))
@@ -65,7 +66,7 @@ static bool is_guarded(const struct check *c, struct span path, const struct con
 	return !c->spelled && verdict == REWRITE_REFUSED;
 }
 
-static bool is_guarded_through(
+static bool is_protected_through(
 	const struct check *c, struct span path, const struct route_list *list)
 {
 	const struct rewrites *w = c->rewrites;
@@ -83,14 +84,14 @@ static bool is_guarded_through(
 		base.n -= base.n > 0 && base.p[base.n - 1] == '/';
 		wire_put_bytes(&alias, base);
 		wire_put_bytes(&alias, span_of(path.p + start.n, path.n - start.n));
-		if (is_guarded(c, span_of(buf, wire_written(&alias)), list->route))
+		if (is_protected(c, span_of(buf, wire_written(&alias)), list->route))
 			return true;
 	}
 	return false;
 }
 
 /* Tries the routes whose own rewrite leads to a prefix of the path, on the same servers. */
-static bool is_guarded_elsewhere(const struct check *c, struct span path, size_t group)
+static bool is_protected_elsewhere(const struct check *c, struct span path, size_t group)
 {
 	const struct rewrites *w = c->rewrites;
 
@@ -99,7 +100,7 @@ static bool is_guarded_elsewhere(const struct check *c, struct span path, size_t
 			const struct route_list *list = route_list_find(
 				&w->moved, rewrites_scope(w, at, group), span_of(path.p, n));
 
-			if (list && is_guarded_through(c, path, list))
+			if (list && is_protected_through(c, path, list))
 				return true;
 		}
 	return false;
@@ -119,10 +120,10 @@ static bool check_path(const struct check *c, struct span path)
 	const struct rewrites *w = c->rewrites;
 
 	for (size_t i = 0; w->moved.used > 0 && i < config_route_n_backends(c->route); i++)
-		if (is_guarded_elsewhere(
+		if (is_protected_elsewhere(
 			    c, path, w->servers[config_route_backend(c->route, i)].group))
 			return true;
-	return is_guarded(c, path, NULL);
+	return is_protected(c, path, NULL);
 }
 
 static void check_spelling(const struct spelling_search *s, struct span spelling)

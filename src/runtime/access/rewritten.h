@@ -1,4 +1,4 @@
-/* Keeps a rewritten request from reaching what the guard of another route protects. Thread-safe. */
+/* Keeps a rewritten request from reaching what the rule of another route protects. Thread-safe. */
 #ifndef RUNTIME_ACCESS_REWRITTEN_H
 #define RUNTIME_ACCESS_REWRITTEN_H
 

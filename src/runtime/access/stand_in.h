@@ -1,5 +1,5 @@
 /* Decides whether another route may take the requests of a container's route that cannot serve them. It may,
- * unless that skips a guard (doc/internals/discovery.md#stopped-and-removed-containers).
+ * unless that skips a rule (doc/internals/discovery.md#stopped-and-removed-containers).
  * Thread-safe. */
 #ifndef RUNTIME_ACCESS_STAND_IN_H
 #define RUNTIME_ACCESS_STAND_IN_H
@@ -8,8 +8,8 @@
 
 struct snapshot;
 
-/* Returns the encoded guards of an absent container's middleware, without the route's own 503. */
-struct span stand_in_without_refusal(struct span guards);
+/* Returns the encoded rules of an absent container's middleware, without the route's own 503. */
+struct span stand_in_without_refusal(struct span rules);
 
 /* Compares the rules of a stand-in with those of an absent container's route. `is_successor` means
  * that both are containers' routes for the same requests. Any login or allow list is then enough, so that
@@ -24,7 +24,7 @@ bool stand_in_is_successor(const struct config_listener *l, const struct config_
 bool stand_in_is_barred(const struct config_listener *l, const struct config_route *stand_in,
 	const struct config_route *away, const struct snapshot *v);
 
-/* Tests whether the file's route `own` would expose what a discovered route guards, if a protected host turns
+/* Tests whether the file's route `own` would expose what a discovered route protects, if a protected host turns
  * that route off (protected_routes.h). */
 bool stand_in_exposes(const struct config_listener *l, const struct config_route *own,
 	const struct config_route *claimed, const struct snapshot *v);

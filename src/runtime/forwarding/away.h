@@ -1,5 +1,5 @@
 /* Applies runtime/access/stand_in.h across nodes. The routes of absent containers own no request. They only
- * bar the routes that would skip their guards. Thread-safe. */
+ * bar the routes that would skip their access rules. Thread-safe. */
 #ifndef RUNTIME_FORWARDING_AWAY_H
 #define RUNTIME_FORWARDING_AWAY_H
 

@@ -21,7 +21,7 @@ static __attribute__((noinline)) bool has_several_readings(struct span path)
 	return !http_readings_list(path, &readings) || readings.n > 1;
 }
 
-/* Tests whether the path may be spelled so as to avoid a guarded route of this node. */
+/* Tests whether the path may be spelled so as to avoid a protected route of this node. */
 static bool may_evade_route(const struct own_request *own)
 {
 	const struct config_listener *l = own->listener;
@@ -48,7 +48,7 @@ static bool asks_for_certificate(const struct own_request *own)
 	return access_client_policy(own->listener, own->in->host) != NULL;
 }
 
-/* Tests for the 404 page of a listener, which is no guard. */
+/* Tests for the 404 page of a listener, which is no access rule. */
 static bool is_not_found_page(const struct config_route *r)
 {
 	return config_route_is_fixed(r) && r->respond.status == 404 && r->n_names == 0 &&
@@ -304,7 +304,7 @@ static struct forwarding_choice choose_for(const struct forwarding *f,
 		return (struct forwarding_choice){0};
 	is_normal = set_path(&s, normal);
 	choice = choose(&s);
-	/* A path that cannot be normalized is not forwarded, because the nodes' guards for it
+	/* A path that cannot be normalized is not forwarded, because the nodes' access rules for it
 	 * cannot be compared. If its start belongs to another node's route, no local route may
 	 * serve it either. A route's own `nodes` leaves that judgment to the listed node. */
 	if (!is_normal && (choice.is_foreign || !choice.is_left_out))
@@ -332,7 +332,7 @@ static struct forwarding_choice choose_stand_in(
 }
 
 /* A container that restarts keeps its route, so no wider one stands in. A member's container for the same
- * requests does, even if the deployment has changed its guards. */
+ * requests does, even if the deployment has changed its access rules. */
 static struct forwarding_choice choose_during_restart(
 	const struct forwarding *f, struct forwarding_request r)
 {

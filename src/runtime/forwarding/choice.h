@@ -43,7 +43,7 @@ struct forwarding_choice {
 	bool has_no_retries; /* its backend has retries = 0 */
 	bool is_foreign;     /* the request belongs to a route that only other nodes have */
 	bool is_left_out;    /* this node has the route, but is not in its `nodes` */
-	bool is_forbidden; /* it is foreign, and guards or `forward` rule out all of those nodes */
+	bool is_forbidden; /* it is foreign, and access rules or `forward` rule out all of those nodes */
 	unsigned n_candidates;
 };
 

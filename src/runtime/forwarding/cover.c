@@ -37,7 +37,7 @@ static const char *why_not_served(const struct forwarding_listener *l,
 		return "its route has forward = false";
 	if (!(same->flags & (ANNOUNCED_USABLE | ANNOUNCED_WAITS)))
 		return "it has no usable server";
-	/* The search supplies the listener's guards for the host. */
+	/* The search supplies the listener's access rules for the host. */
 	route_table_find(l->routes,
 		&(struct route_query){.host = own->in->host, .path = span_str("/")}, &found);
 	found.all[0] = same;

@@ -73,7 +73,7 @@ static void add_foreign(struct comparison *c, const char *pattern, bool is_down)
 	o->foreign[o->n_foreign++] = pattern;
 }
 
-/* Marks the routes that would skip a guard of a member's absent containers. */
+/* Marks the routes that would skip an access rule of a member's absent containers. */
 static void compare_away(struct comparison *c, const struct forwarding_listener *member)
 {
 	const struct config_listener *l = c->conf;

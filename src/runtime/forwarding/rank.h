@@ -34,7 +34,7 @@ static inline int32_t forwarding_url_rank(int32_t rank)
 /* Returns the route's most specific pattern for a normalized host, or "". */
 const char *forwarding_pattern(const struct config_route *r, struct span host);
 
-/* Describes one of this node's routes for a normalized host as it is announced, without its guards. */
+/* Describes one of this node's routes for a normalized host as it is announced, without its access rules. */
 struct announced_route forwarding_own_entry(
 	const struct config_listener *l, const struct config_route *r, struct span host);
 

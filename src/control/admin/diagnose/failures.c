@@ -248,7 +248,7 @@ static void judge_trial(struct report *r, const struct trial *t)
 	if (has_met_restart(r->cmd, t))
 		return depends_on(r->d, f->backend);
 	if (f->count > 0) {
-		/* A guard has refused this node, or a passthrough server is not for HTTP clients. */
+		/* An access rule has refused this node, or a passthrough server is not for HTTP clients. */
 		if (failure_blame(f) == BLAME_CLIENT || failure_reason(f) == END_PROXY_MISSING ||
 			is_known(r, f) ||
 			(t->is_passthrough && a->got_alert && f->server[0] &&

@@ -64,7 +64,7 @@ static void follow_trial(struct command *cmd, struct diagnosis *d, struct trial 
 	unsigned status = setup.response->status;
 	struct followup *f;
 
-	/* This node's own refusals are failures, which have their advice. Only a guard may hide a fault. */
+	/* This node's own refusals are failures, which have their advice. Only an access rule may hide a fault. */
 	if (t->owner[0] || !find_page(cmd, d, t, &setup.page) ||
 		leads_to_other_trial(d, &setup.page, setup.response) ||
 		(t->trap.caught.count > 0 && status != 0 &&
@@ -95,7 +95,7 @@ static bool has_trial_of(const struct diagnosis *d, const struct sample *s)
 	return false;
 }
 
-/* Uses the operator's path in place of "/", if its test request has passed the route's guards. */
+/* Uses the operator's path in place of "/", if its test request has passed the route's access rules. */
 static void use_named_path(struct command *cmd, const struct diagnosis *d, struct page *p)
 {
 	for (const struct trial *t = d->trials; t < d->trials + d->n_trials; t++) {
@@ -168,7 +168,7 @@ static bool is_worth_reporting(const struct diagnosis *d, const struct followup 
 	if (!f->trial)
 		return r->status == f->visitors_status &&
 		       (r->is_cured || r->symptom == SYMPTOM_REFUSED);
-	/* Behind a guard, the application may expect the identity of a user. */
+	/* Behind an access rule, the application may expect the identity of a user. */
 	return !diagnose_has_mismatch(d, f->trial) &&
 	       (r->is_cured || !r->is_direct || r->symptom > SYMPTOM_NOT_FOUND);
 }

@@ -324,7 +324,7 @@ static bool sends_unknown_sni(enum host_test test, const struct host_target *t)
 	       (test == HOST_TEST_SERVER && test_request_is_rerouted(t->listener, t->route));
 }
 
-/* Such a route responds with 503 while the listed nodes still have another list or other guards. */
+/* Such a route responds with 503 while the listed nodes still have another list or other access rules. */
 static bool reports_on_other_nodes(const struct config *c, const struct config_route *r)
 {
 	for (size_t i = 0; r && config_route_is_health_endpoint(r) && i < r->respond.n_healthy_if;

@@ -1,4 +1,4 @@
-/* Reports traffic that a built-in guard refuses, although the operator may want it served. */
+/* Reports traffic that a built-in check refuses, although the operator may want it served. */
 #include "control/monitoring/problem_sources/sources.h"
 
 #include "config/access/prepare.h"
@@ -21,25 +21,25 @@ PROBLEM_KIND(proxy_refused, PROBLEM_WARNING,
 	"Give that proxy its own source address, and add that to `accept_proxy`. Any program there "
 	"can then claim any client address.");
 
-/* `guard` is NULL if it is unknown. */
+/* `owner` is NULL if it is unknown. */
 static void report_rewrite(const struct config_listener *l, const char *host, const char *path,
-	const struct config_route *guard, struct problems *list)
+	const struct config_route *owner, struct problems *list)
 {
-	char subject[PROBLEM_TEXT_SIZE], guardian[PROBLEM_TEXT_SIZE] = "another route";
+	char subject[PROBLEM_TEXT_SIZE], owner_name[PROBLEM_TEXT_SIZE] = "another route";
 	struct problem p = problem_rewrite_refused;
 
 	p.affects = host;
 	snprintf(subject, sizeof(subject), "%s%s", host, path);
-	if (guard && !route_is_discovered(l, (int)(guard - l->routes)))
-		snprintf(guardian, sizeof(guardian), "the route at line %d", guard->line);
-	else if (guard && guard->container)
-		snprintf(guardian, sizeof(guardian), "container %s", guard->container);
+	if (owner && !route_is_discovered(l, (int)(owner - l->routes)))
+		snprintf(owner_name, sizeof(owner_name), "the route at line %d", owner->line);
+	else if (owner && owner->container)
+		snprintf(owner_name, sizeof(owner_name), "container %s", owner->container);
 	problems_add(list, &p, subject,
 		"listener %s responds with 403 if the rewrite leads to a path that %s protects: to "
 		"serve such requests, give them a route with the same access rules, or define a "
 		"route with an exact path beside the protected one, which opens that path to all "
 		"clients of the new route",
-		l->name, guardian);
+		l->name, owner_name);
 }
 
 static const char *public_path(const struct config_route *r)
@@ -112,7 +112,7 @@ void problems_of_refusals(
 		return;
 	for (const struct refused_rewrite *r = l->access->refused; r; r = r->next)
 		report_rewrite(l, r->route->n_names > 0 ? r->route->names[0] : "*",
-			public_path(r->route), r->guard, list);
+			public_path(r->route), r->owner, list);
 	for (size_t i = 0; i < FAILURE_KINDS_MAX; i++) {
 		const struct failure *f = &row.failure;
 

@@ -1,4 +1,4 @@
-/* Lists the ways around a guard that were found when the configuration was loaded. */
+/* Lists the ways around an access rule that were found when the configuration was loaded. */
 #include "control/monitoring/problem_sources/sources.h"
 
 #include "control/core/json.h"

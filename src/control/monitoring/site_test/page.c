@@ -142,7 +142,7 @@ bool page_of_sample(const struct servers *servers, const struct sample *s, struc
 bool page_has_admitted(const struct page *p, unsigned status)
 {
 	if (p->rewrites_path && (status == 403 || p->has_redirect))
-		return false; /* another route may guard the rewritten path */
+		return false; /* another route may protect the rewritten path */
 	/* forward_auth and error pages can refuse with any status. */
 	return !p->is_guarded || (!p->has_forward_auth && !p->has_redirect && status != 0 &&
 					 status != 401 && status != 403);

@@ -40,7 +40,7 @@ bool page_of_sample(const struct servers *servers, const struct sample *s, struc
 /* Tests whether any listener has a route that names the host, exactly or by a wildcard. */
 bool page_host_is_named(const struct config *c, const char *host);
 
-/* Tests whether a response with this status, through the listener, proves that the guards admit this node. */
+/* Tests whether a response with this status, through the listener, proves that the access rules admit this node. */
 bool page_has_admitted(const struct page *p, unsigned status);
 
 /* Appends the URL under which visitors reach the application, such as "https://example.org/wiki". */

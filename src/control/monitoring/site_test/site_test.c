@@ -139,7 +139,7 @@ static void judge_baseline(struct site_test *t)
 		try_next_change(t);
 }
 
-/* Direct requests pass no guard. They must not let an operator reach a path that the route refuses. */
+/* Direct requests pass no access rule. They must not let an operator reach a path that the route refuses. */
 static bool may_go_direct(const struct visit *v)
 {
 	return v->is_direct || text_eq(v->page.url.target, "/") ||
@@ -265,7 +265,7 @@ static void follow(struct site_test *t, const struct visit *from, const struct u
 		examine(t);
 }
 
-/* Tests whether the response may be a guard's, which says nothing about the application. */
+/* Tests whether the response may be an access rule's, which says nothing about the application. */
 static bool is_kept_out(const struct visit *v)
 {
 	unsigned status = v->response->status;

@@ -29,14 +29,14 @@ struct survey {
 	const struct config_listener *listener;
 	const char *name;
 	struct span host;	   /* the same */
-	struct host_rule unrouted; /* has the guards of the connection */
+	struct host_rule unrouted; /* has the rules of the connection */
 	struct candidate *all;
 	size_t n;
 	struct host_rule general, *exceptions;
 	bool is_named, has_route;
 };
 
-/* --- the guards of one route --- */
+/* --- the rules of one route --- */
 
 static bool has_whole_family(const struct addr_prefix *all, size_t n)
 {
@@ -118,7 +118,7 @@ static const struct snapshot *current_snapshot(const struct survey *s)
 	return s->snapshot && s->snapshot->config == s->config ? s->snapshot : NULL;
 }
 
-/* The router of an absent container applies its guards. The request then waits for a restart, or gets 503. */
+/* The router of an absent container applies its rules. The request then waits for a restart, or gets 503. */
 static struct host_rule absent_rule(const struct survey *s, const struct config_route *r)
 {
 	const struct snapshot *v = current_snapshot(s);

@@ -1,5 +1,5 @@
 /* Works out who may enter a host, from this node's listeners and routes. Where the route of a request
- * is uncertain, only the guards that all of its possible routes have count. Control thread. */
+ * is uncertain, only the rules that all of its possible routes have count. Control thread. */
 #ifndef CONTROL_MONITORING_STATS_HOST_ACCESS_H
 #define CONTROL_MONITORING_STATS_HOST_ACCESS_H
 
@@ -9,14 +9,14 @@ struct snapshot;
 
 enum { NEEDS_LOGIN = 1, NEEDS_ADDRESS = 2, NEEDS_CERTIFICATE = 4, NEEDS_OTHER = 8 };
 
-/* What a client gets after it has passed the guards. */
+/* What a client gets after it has passed the rules. */
 enum host_outcome { HOST_REFUSES, HOST_REDIRECTS, HOST_SERVES };
 
 struct host_rule {
 	struct host_rule *next;
 	const struct config_listener *listener;
 	const struct config_route *route; /* NULL: the listener's other requests */
-	size_t n_merged; /* if not 0, it stands for this many routes, and has their common guards */
+	size_t n_merged; /* if not 0, it stands for this many routes, and has their common rules */
 	enum host_outcome outcome;
 	unsigned needs; /* NEEDS_ flags */
 	struct access_set rules;

@@ -18,7 +18,7 @@ struct barred_request {
 /* Returns the request's route. Returns NULL if it has none, or if a member stands in for an absent container. */
 const struct config_route *barred_route_of(const struct barred_request *request);
 
-/* Requests that a route of this node would serve, but for the guards of an absent container. The strings
+/* Requests that a route of this node would serve, but for the access rules of an absent container. The strings
  * belong to the snapshot. */
 struct barred {
 	const char *host, *path; /* the host is "" for a router without one */

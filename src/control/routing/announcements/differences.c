@@ -119,7 +119,7 @@ static uint64_t listeners_of(const struct comparison *c, struct span host)
 /* How one listener handles the requests of an entry. */
 struct outcome {
 	struct access_set rules;
-	bool protects; /* the other listeners should have its guards */
+	bool protects; /* the other listeners should have its access rules */
 	bool serves;
 };
 

@@ -37,7 +37,7 @@ static bool names_container(const struct announced_host *h)
 	return text_starts(h->target, CONFIG_DISCOVERED_PREFIX);
 }
 
-/* Describes the guards that a host's flags tell of. Their settings are unknown. */
+/* Describes the access rules that a host's flags tell of. Their settings are unknown. */
 static struct span rules_of_flags(const struct announced_host *h, uint8_t *buf, size_t size)
 {
 	static const uint8_t kinds[][2] = {{ANNOUNCED_AUTH, ANNOUNCED_RULE_AUTH},

@@ -80,7 +80,7 @@ static struct definition *find(
 }
 
 /* Returns the name of the file's middleware that a reference means, or NULL. The file's docker:NAME
- * precedes the labels, so that no container can replace a guard which others rely on. */
+ * precedes the labels, so that no container can replace an access rule which others rely on. */
 static const char *name_in_file(struct scan *r, const char *reference)
 {
 	const char *name = scan_name_in(r, reference, "docker");

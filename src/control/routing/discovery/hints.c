@@ -143,7 +143,7 @@ void hints_note_entrypoints(struct scan *r, const struct container *c, const cha
 			"routers, write entrypoint = [\"%s\"]; in discovery.docker",
 			router_name, scan_printable(r, traefik_join(r->arena, unknown, ", ")),
 			aliases);
-	/* Such a router often only redirects and has no guards, so it must not move to port 443. */
+	/* Such a router often only redirects and has no access rules, so it must not move to port 443. */
 	else if (unknown.n == 1 && is_plain_port_of_sites(d, unknown.items[0]))
 		hint.text = arena_printf(r->arena,
 			"router %s is not served on the entry point web: to serve it in plain "

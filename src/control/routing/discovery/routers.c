@@ -88,7 +88,7 @@ static enum fit fit_of(const struct config_docker *d, const struct traefik_route
 	return !t->passthrough && t->tls.on == e->tls ? FIT_EXACT : FIT_NONE;
 }
 
-/* Tests for a router that may have a guard, and names the listener by an alias that the file does not use.
+/* Tests for a router that may have an access rule, and names the listener by an alias that the file does not use.
  * Dropping it could leave its path to an open route. */
 static bool is_unpublished(const struct config_docker *d, const struct traefik_router *t,
 	const struct config_entrypoint *e)

@@ -312,7 +312,7 @@ static bool resume_body(struct http_exchange *x, const struct http_flow *flow)
 	return true;
 }
 
-/* Such a route may lack guards, so its requests never select a server. */
+/* Such a route may lack access rules, so its requests never select a server. */
 static void begin_away(struct http_exchange *x, const struct http_flow *flow)
 {
 	http_proxy_attach(x, false);

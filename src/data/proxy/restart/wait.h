@@ -42,7 +42,7 @@ bool restart_begin(struct http_exchange *x, const struct config_route *route, st
 /* Tests whether the request must not select a server, because none is ready. */
 bool restart_is_pending(const struct http_exchange *x);
 
-/* Tests whether a reload may have replaced the server since a delayed request passed its guards. Such
+/* Tests whether a reload may have replaced the server since a delayed request passed its access rules. Such
  * a request needs restart_route_again(). */
 bool restart_is_outdated(const struct http_exchange *x);
 enum http_proxy_state restart_route_again(struct http_exchange *x);

@@ -136,6 +136,7 @@ struct config_route {
 		*unverified; /* the client's are removed (config/access/identity.h) */
 	const char *closed;  /* why a discovered route refuses its clients; may be NULL */
 	enum config_closed_by closed_by; /* the same as a value */
+	bool has_unknown_rules; /* it is closed without its middleware, which may have an access rule */
 	/* What discovered.conf says about a route's containers: STOPPING until a list confirms that none
 	 * is ready, and then STOPPED, whatever the reason. All other routes are SERVING. */
 	enum container_state state;

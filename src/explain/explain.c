@@ -376,6 +376,7 @@ static void explain_http(const struct config *c, const struct snapshot *v,
 	} else if (explain_forwarding(v, l, route, &in, out).is_foreign) {
 		return;
 	} else if (in.closed_by) {
+		explain_middleware(c, l, route >= 0 ? &l->routes[route] : NULL, out);
 		fprintf(out, "  the site and a container's router lack each other's access rules: "
 			     "the client gets 503\n");
 		return;
@@ -390,8 +391,7 @@ static void explain_http(const struct config *c, const struct snapshot *v,
 	explain_middleware(c, l, &l->routes[route], out);
 	if (status_routes_needs_address(l, &l->routes[route], in.host))
 		fprintf(out, "  status   certain addresses: without an access rule or public = "
-			     "true, only private ones get more than /health, /ready and "
-			     "/stats/\n");
+			     "true, only private ones get more than /health and /ready\n");
 	if (explain_added_rules(c, &l->routes[route], &in, out))
 		explain_action(c, &l->routes[route], out);
 }

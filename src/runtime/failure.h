@@ -51,6 +51,9 @@
 /* The key of a refusal on a route to the status server that has no access rule. */
 #define FAILURE_KEY_STATUS "status.http"
 
+/* The same for the rule that a site keeps of a router. failure.detail is the container. */
+#define FAILURE_KEY_ROUTER "public"
+
 /* What the node knows beyond the cause. It selects more exact advice. Nodes exchange the names. */
 struct failure_clue {
 	char name[16]; /* CLUE_*, or "" */

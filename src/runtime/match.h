@@ -28,8 +28,10 @@ struct match_input {
 	/* The route chosen for an ambiguous request. While it is set, ambiguous tests return
 	 * MATCH_MAYBE. */
 	const struct config_route *chosen;
-	bool skips_away;   /* route as if absent containers had no routes */
-	bool skips_blocks; /* route as if no route refused its requests */
+	bool skips_away; /* route as if absent containers had no routes */
+	/* If set, only the blocks and the routes to this one's servers count, and with `skips_blocks` only the latter. */
+	const struct config_route *only_servers_of;
+	bool skips_blocks;
 	/* For reports, which have no real request: a route with this `match_text` meets its condition. */
 	const char *assumed_match;
 	/* Set by route_find() to a container's route whose access rule the resulting route would skip. The request

@@ -6,6 +6,7 @@
 #include "config/sites/fallback.h"
 #include "http/path.h"
 #include "http/readings.h"
+#include "runtime/access/added.h"
 #include "runtime/access/protected_routes.h"
 #include "runtime/access/stand_in.h"
 #include "runtime/generation.h"
@@ -90,6 +91,13 @@ static inline enum match_result meets_condition(
 	return match_condition(r->match, in, path);
 }
 
+static __attribute__((noinline)) bool is_skipped(
+	const struct config_route *r, const struct match_input *in)
+{
+	return access_is_block(r) ? in->skips_blocks
+				  : !access_share_servers(in->only_servers_of, r, in);
+}
+
 /* Returns the first matching route whose priority is above `floor`. */
 static inline int route_among(const struct config_listener *listener, const uint16_t *routes,
 	size_t n, struct match_input *in, struct span path, int32_t floor)
@@ -101,7 +109,7 @@ static inline int route_among(const struct config_listener *listener, const uint
 
 		if (!has_path(r, path) || config_route_lacks_container(r))
 			continue;
-		if (in->skips_blocks && config_route_refuses(r))
+		if (in->only_servers_of && is_skipped(r, in))
 			continue;
 		if (r->priority <= floor)
 			break;
@@ -211,7 +219,8 @@ static bool takes_request(const struct config_listener *listener, struct candida
 
 	if (!discovered_wins(listener, own, found))
 		return false;
-	if (!access_protects_host(listener, in) || !access_protects_request(listener, r, in, path))
+	if (in->skips_blocks || !access_protects_host(listener, in) ||
+		!access_protects_request(listener, r, in, path))
 		return true;
 	if (own.route >= 0 &&
 		stand_in_exposes(listener, &listener->routes[own.route], r, in->snapshot))

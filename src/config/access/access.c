@@ -166,8 +166,7 @@ bool access_is_restricted(const struct config_route *r)
 
 bool access_is_block(const struct config_route *r)
 {
-	return config_route_refuses(r) &&
-	       (r->respond.status < 500 || r->closed_by == CLOSED_BY_MIDDLEWARE) &&
+	return config_route_refuses(r) && (r->respond.status < 500 || r->has_unknown_rules) &&
 	       (r->path[0] || r->exact || r->match);
 }
 

@@ -127,8 +127,8 @@ bool access_admits_few(struct access_set s);
 /* Tests whether the route itself has a rule other than a limit. This works while the file is being read. */
 bool access_is_restricted(const struct config_route *r);
 
-/* Tests for a 4xx response to some of a host's requests, or for a router that is closed because its middleware
- * did not load. A refusal for a whole host is a default response, and a 5xx is a maintenance page. */
+/* Tests for a 4xx response to some of a host's requests, or for a router that is closed without its
+ * access rules. A refusal for a whole host is a default response, and a 5xx is a maintenance page. */
 bool access_is_block(const struct config_route *r);
 
 /* Returns words such as "an allow list". */

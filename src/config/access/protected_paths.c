@@ -81,7 +81,8 @@ const struct protected_paths *protected_paths_new(
 		for (size_t i = 0; i < h->n_routes; i++) {
 			const struct config_route *r = &l->routes[h->routes[i]];
 
-			if (!access_is_block(r) && !(r->middleware && r->middleware->protects))
+			if (!access_is_block(r) && !r->has_unknown_rules &&
+				!(r->middleware && r->middleware->protects))
 				continue;
 			add_route(&to, l, host, r);
 			/* A site can replace a router for any path. */

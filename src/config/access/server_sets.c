@@ -1,5 +1,6 @@
 #include "config/access/server_sets.h"
 
+#include "config/discovery.h"
 #include "config/reader/index.h"
 
 #include <stdlib.h>
@@ -91,8 +92,8 @@ const struct server_set *server_sets_new(const struct config *c, struct arena *s
 		const struct config_backend *b = &c->backends[i];
 		size_t *addresses = arena_array(c->arena, b->n_servers + 1, sizeof(*addresses));
 
-		n.sets[i] = (struct server_set){
-			i, addresses, b->n_servers + (b->members != NULL), is_local(b)};
+		n.sets[i] = (struct server_set){i, addresses, b->n_servers + (b->members != NULL),
+			b, text_starts(b->name, CONFIG_DISCOVERED_PREFIX), is_local(b)};
 		for (size_t k = 0; k < b->n_servers; k++)
 			addresses[k] = number_of(&n, key_of(scratch, &b->servers[k]), i);
 		if (b->members)

@@ -11,7 +11,9 @@ struct server_set {
 	unsigned group;
 	const size_t *addresses; /* a number for each, ascending */
 	size_t n;
-	bool is_local; /* each address means another server on each node */
+	const struct config_backend *backend;
+	bool is_discovered; /* they are containers, and change without an edit */
+	bool is_local;	    /* each address means another server on each node */
 };
 
 /* Returns one set per backend. The configuration's arena owns them. */

@@ -60,10 +60,7 @@ bool status_routes_lacks_rule(
 /* The status server neither decodes a path nor resolves its dot segments. */
 bool status_routes_is_open_page(struct span path)
 {
-	struct span stats = span_str("/stats/");
-
-	return span_eq(path, span_str("/health")) || span_eq(path, span_str("/ready")) ||
-	       (path.n >= stats.n && span_eq(span_of(path.p, stats.n), stats));
+	return span_eq(path, span_str("/health")) || span_eq(path, span_str("/ready"));
 }
 
 /* Returns how the paths that the server gets begin, as far as the last rewrite shows it. */
@@ -87,10 +84,6 @@ static const char *start_of_paths(const struct config_listener *l, const struct 
 bool status_routes_needs_address(
 	const struct config_listener *l, const struct config_route *r, struct span host)
 {
-	const char *start;
-
-	if (!status_routes_lacks_rule(l, r, host))
-		return false;
-	start = start_of_paths(l, r);
-	return !text_eq(start, "/stats") && !status_routes_is_open_page(span_str(start));
+	return status_routes_lacks_rule(l, r, host) &&
+	       !status_routes_is_open_page(span_str(start_of_paths(l, r)));
 }

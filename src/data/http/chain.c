@@ -16,7 +16,7 @@ struct borrowed_step {
 	struct http_chain_step step;
 	size_t size;
 	int route;
-	bool is_for_spelling;
+	enum added_reason reason;
 	alignas(max_align_t) uint8_t state[];
 };
 
@@ -37,6 +37,7 @@ struct http_chain_run {
 	size_t passed;		    /* steps that let it continue, and therefore see the response */
 	bool suspended, has_error_page, lacks_login;
 	unsigned missed_regexes;
+	int lender; /* the route of the latest borrowed step */
 	struct span received_path;
 	struct http_buffer *head;	 /* saved while suspended */
 	struct http_buffer *path, *host; /* rewritten */
@@ -159,8 +160,10 @@ static enum middleware_result run_step(struct http_exchange *x, size_t i, struct
 	struct middleware_call call = call_at(x, i);
 
 	call.head = head;
-	if (i >= x->chain->chain->n_steps)
-		x->is_at_other_spelling = borrowed_at(x->chain, i)->is_for_spelling;
+	if (i >= x->chain->chain->n_steps) {
+		x->added_for = (uint8_t)borrowed_at(x->chain, i)->reason;
+		x->chain->lender = borrowed_at(x->chain, i)->route;
+	}
 	if (i < x->chain->entered)
 		return hooks->on_resume(&call);
 	x->chain->entered++;
@@ -176,7 +179,7 @@ static enum middleware_result run_steps(struct http_exchange *x, struct span hea
 			return result == MIDDLEWARE_SUSPEND ? suspend(x, head) : result;
 		run->lacks_login = run->passed + 1 < run->n_to_login;
 	}
-	x->is_at_other_spelling = false;
+	x->added_for = ADDED_NEVER;
 	return x->request_edits.failed ? out_of_memory(x) : MIDDLEWARE_CONTINUE;
 }
 
@@ -357,10 +360,8 @@ static enum middleware_result borrow(struct http_exchange *x, const struct added
 		http_conn_pool(x->conn), sizeof(**last) + step.hooks->state_size, &size);
 	if (!*last)
 		return out_of_memory(x);
-	**last = (struct borrowed_step){.step = step,
-		.size = size,
-		.route = route,
-		.is_for_spelling = added->reason == ADDED_FOR_SPELLING};
+	**last = (struct borrowed_step){
+		.step = step, .size = size, .route = route, .reason = added->reason};
 	memset((*last)->state, 0, step.hooks->state_size);
 	call = call_at(x, run->n_steps++);
 	if (!step.hooks->on_start)
@@ -379,6 +380,13 @@ enum middleware_result middleware_borrow(struct http_exchange *x, const struct a
 	for (size_t i = 0; i < added->n && result == MIDDLEWARE_CONTINUE; i++)
 		result = borrow(x, &added->all[i]);
 	return result;
+}
+
+const struct config_route *http_chain_lender(const struct http_exchange *x)
+{
+	return x->chain && !x->chain->detached
+		       ? &http_exchange_listener(x)->routes[x->chain->lender]
+		       : NULL;
 }
 
 struct span http_chain_spelling(const struct http_exchange *x)

@@ -73,8 +73,9 @@ bool http_chain_detach(struct http_exchange *x);
 /* Cancels the request if it is suspended, and releases all middleware state. */
 void http_chain_end(struct http_exchange *x);
 
-/* Returns the client's path while x->is_at_other_spelling, even after the request head is gone. A very long one is
- * empty. */
+/* While x->added_for is set, these return the route that has the rule, or NULL after a reload, and the client's path.
+ * A very long path is empty. */
+const struct config_route *http_chain_lender(const struct http_exchange *x);
 struct span http_chain_spelling(const struct http_exchange *x);
 
 /* Gets the path as the client sent it, even after the request head is gone. A very long one is empty. Returns

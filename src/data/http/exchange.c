@@ -591,7 +591,8 @@ void http_exchange_undo_middleware(struct http_exchange *x)
 	x->request_edits = (struct http_edits){0};
 	x->server_host = span_of(NULL, 0);
 	x->auth_backend = x->auth_status = 0;
-	x->path_stripped = x->is_blameless = x->is_at_other_spelling = x->is_private_file = false;
+	x->path_stripped = x->is_blameless = x->is_private_file = false;
+	x->added_for = ADDED_NEVER;
 	parse_again(x); /* a rewritten path was in the chain */
 }
 

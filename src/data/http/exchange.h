@@ -112,7 +112,7 @@ struct http_exchange {
 		auth_backend; /* 1 + that of the forward_auth service that has not admitted the request */
 	uint16_t auth_status; /* from that service; 0: none */
 	bool is_auth_request; /* to a forward_auth service */
-	bool is_at_other_spelling; /* the running or refusing rule is that of another spelling of the path */
+	uint8_t added_for;    /* the enum added_reason of the running or refusing middleware */
 	bool is_private_file; /* shared caches must not store the folder's response */
 	bool is_blameless;    /* auto_ban must not count the response */
 

@@ -5,6 +5,7 @@
 #include "data/http/chain.h"
 #include "data/io/loop.h"
 #include "http/status.h"
+#include "runtime/access/added.h"
 
 #include <stdio.h>
 
@@ -24,9 +25,9 @@ static bool has_given_up(struct http_exchange *x)
 	       mono_diff_us(x->active, loop_now(x->conn->loop)) >= GAVE_UP_MS * 1000;
 }
 
-static bool is_refused_spelling(const struct http_exchange *x)
+static bool is_refused_for(const struct http_exchange *x, enum added_reason reason)
 {
-	return x->is_at_other_spelling && x->chain && x->status != 0 &&
+	return x->added_for == reason && x->chain && x->status != 0 &&
 	       (x->reason == END_ANSWERED || x->reason == END_UNAUTHORIZED ||
 		       x->reason == END_SOURCE_REFUSED);
 }
@@ -35,8 +36,11 @@ static bool has_failed(struct http_exchange *x, const struct config_route *route
 {
 	if (x->conn->is_check)
 		return false;
-	if (is_refused_spelling(x)) /* even by a redirect to a login page, which breaks a script */
+	if (is_refused_for(x,
+		    ADDED_FOR_SPELLING)) /* even by a redirect to a login page, which breaks a script */
 		return true;
+	if (is_refused_for(x, ADDED_FOR_ROUTER))
+		return x->status >= 400;
 	if (x->conn->hop && x->status == 503 && x->bytes_out < SIGNAL_BYTES)
 		return false; /* returned to the member, which may find another server */
 	switch (x->reason) {
@@ -206,8 +210,12 @@ void http_failure_of_exchange(struct http_exchange *x)
 	facts.peer = &x->conn->client;
 	facts.forwarding_header = x->is_request ? forwarding_header(&x->head) : NULL;
 	find_key(x, &facts);
-	if (is_refused_spelling(x))
+	if (is_refused_for(x, ADDED_FOR_SPELLING))
 		describe_spelling(x, &facts, url, sizeof(url));
+	if (is_refused_for(x, ADDED_FOR_ROUTER) && http_chain_lender(x)) {
+		facts.key = FAILURE_KEY_ROUTER;
+		facts.detail = http_chain_lender(x)->container;
+	}
 	failure_report_add(x->conn->loop, &facts);
 }
 

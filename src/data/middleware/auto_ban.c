@@ -1,6 +1,7 @@
 /* Reports the responses that an auto_ban rule counts. The control thread decides on the ban. */
 #include "data/http/middleware.h"
 #include "data/io/loop.h"
+#include "runtime/access/added.h"
 
 static enum middleware_result on_response(
 	const struct middleware_call *call, struct http_response *response)
@@ -9,7 +10,7 @@ static enum middleware_result on_response(
 	struct http_exchange *x = call->x;
 
 	/* A listener and its route may have equal rules, which share a counter. */
-	if (x->is_blameless || x->is_at_other_spelling || x->spread.is_received ||
+	if (x->is_blameless || x->added_for == ADDED_FOR_SPELLING || x->spread.is_received ||
 		x->counted_by_rule == rule->id || !config_auto_ban_counts(rule, response->status))
 		return MIDDLEWARE_CONTINUE;
 	x->counted_by_rule = rule->id;

@@ -1,6 +1,7 @@
 /* Asks an external service whether a request may pass. Only a complete 2xx response lets it pass.
  * Any other response goes to the client. If servers can read the path in several ways, the service
  * must accept each of them. */
+#include "data/http/chain.h"
 #include "data/http/hop.h"
 #include "data/middleware/subrequest.h"
 #include "data/middleware/variables.h"
@@ -8,6 +9,7 @@
 #include "http/path.h"
 #include "http/readings.h"
 #include "http/rewrite.h"
+#include "runtime/access/added.h"
 
 enum { CHECKS_MAX = 16 };
 
@@ -142,16 +144,60 @@ static __attribute__((noinline)) unsigned put_reading(
 	return n <= CHECKS_MAX ? n : 0;
 }
 
-static void describe_request(const struct http_exchange *x, struct forward_auth *auth)
+/* A service can have rules for paths too, so it is also asked about the path as the protected route spells it. Returns
+ * whether that is another, and writes it if `w` is not NULL. */
+static __attribute__((noinline)) bool put_protected_path(
+	const struct middleware_call *call, struct span path, struct wire_writer *w)
 {
+	struct http_exchange *x = call->x;
+	const struct config_route *r = &http_exchange_listener(x)->routes[middleware_route(x)];
+	uint8_t clean[HTTP_HEAD_MAX], buf[HTTP_HEAD_MAX];
+	char host[HOSTNAME_SIZE];
+	struct match_input in = http_exchange_match_input(x, &x->request, host);
+	struct span found;
+
+	in.listener = http_exchange_listener(x);
+	in.head = &x->head;
+	in.bytes = call->head;
+	found = spellings_as_protected(r, &in, span_of(clean, http_path_clean(path, clean)), buf);
+	if (found.n == 0) /* a rewrite may have made the spelling */
+		found = spellings_as_protected(
+			r, &in, span_of(clean, http_path_clean(request_path(x), clean)), buf);
+	if (found.n == 0 || !http_is_all(found, HTTP_BYTE_TARGET | HTTP_BYTE_HIGH))
+		return false;
+	if (w)
+		wire_put_bytes(w, found);
+	return true;
+}
+
+/* An entry of `paths` takes the other letter cases itself. */
+static bool is_other_spelling(const struct http_exchange *x, struct span path)
+{
+	const struct config_route *r =
+		x->route >= 0 ? &http_exchange_listener(x)->routes[x->route] : NULL;
+
+	return path.p[0] == '/' && (x->added_for == ADDED_FOR_SPELLING ||
+					   (!x->added_for && r && r->any_case &&
+						   !http_path_begins(path, span_str(r->path))));
+}
+
+static void describe_request(const struct middleware_call *call, struct forward_auth *auth)
+{
+	const struct http_exchange *x = call->x;
 	struct http_edits *edits = &auth->request.x->request_edits;
-	struct span path = request_path(x);
+	/* The rule of another route runs after the rewrites of the request's own, which it does not expect. */
+	struct span path = x->added_for && http_chain_client_path(x, &(struct span){0})
+				   ? middleware_received_path(x)
+				   : request_path(x);
 	uint8_t uri[HTTP_HEAD_MAX];
 	struct wire_writer w = wire_write(uri, sizeof(uri));
 
 	if (auth->n_sent == 0)
 		wire_put_bytes(&w, path);
 	auth->n_checks = http_path_is_plain(path) ? 1 : put_reading(&w, path, auth->n_sent);
+	if (auth->n_checks > 0 && is_other_spelling(x, path))
+		auth->n_checks +=
+			put_protected_path(call, path, auth->n_sent == auth->n_checks ? &w : NULL);
 	wire_put_bytes(&w, x->request.query);
 	edits->failed |= w.failed;
 	http_edits_set(edits, span_str("X-Forwarded-Method"), x->request.method_text);
@@ -195,7 +241,7 @@ static enum middleware_result send_check(const struct middleware_call *call)
 	s->x->is_auth_request = true;
 	s->x->server_host = span_str(conf->authority);
 	filter_headers(call, s->x);
-	describe_request(call->x, auth);
+	describe_request(call, auth);
 	if (auth->n_sent++ >= auth->n_checks)
 		return refuse_path(call->x);
 	return subrequest_send(s, call->head, &to) ? decide(call) : MIDDLEWARE_SUSPEND;

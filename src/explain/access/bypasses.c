@@ -194,15 +194,34 @@ static bool is_refused_after_rewrite(struct audit *s, struct route_ref w)
 	return rewritten_predict(s->scratch, &own, (int)(w.route - own.routes), &in, &limits);
 }
 
-static bool keeps_rules(const struct pair *p)
+/* Tests whether the sample gets the evaded rule from another route, or a block. If it gets an allow list, this makes
+ * the sample come from a client in that list. */
+static bool gets_rule_anyway(const struct pair *p, int evaded)
 {
-	struct match_input in = sample_input(p->audit->sample, p->open.listener);
+	struct audit_sample *v = p->audit->sample;
+	struct match_input in = sample_input(v, p->open.listener);
 	struct added_rules added;
+	struct clients clients = {0};
+	size_t n;
 
-	if (!audit_is_router(p->restricted))
-		return false;
 	added_rules_find(&added, p->open.route, &in);
-	return added_rules_have(&added, p->restricted.route);
+	for (const struct added_rule *a = added.all; a < added.all + added.n; a++) {
+		const struct addr_prefix *networks = access_rule_networks(&a->rule, &n);
+		/* Containers must not decide whether a file loads. */
+		bool counts = v->sees_containers ||
+			      !audit_is_router((struct route_ref){p->open.listener, a->from});
+
+		if (counts && (!a->rule.group || a->from == p->restricted.route ||
+				      (a->rule.kind == evaded && audit_includes(p->restricted,
+									 &a->rule) == ACCESS_YES)))
+			return true;
+		audit_clients_of_networks(
+			&clients, networks, a->rule.kind == ANNOUNCED_RULE_ALLOW ? n : 0);
+	}
+	if (clients.n > 0 && !p->open.route->match && !p->restricted.route->match &&
+		audit_evaded(p->restricted, p->open, &clients.all[0]) == evaded)
+		v->client = clients.all[0];
+	return false;
 }
 
 /* Reports the current request, which takes the open route, if it gets past the rule. */
@@ -210,7 +229,7 @@ static bool gets_through(const struct pair *p, enum detour detour)
 {
 	int evaded = audit_evaded(p->restricted, p->open, &p->audit->sample->client);
 
-	if (evaded == ACCESS_NOTHING || keeps_rules(p) ||
+	if (evaded == ACCESS_NOTHING || gets_rule_anyway(p, evaded) ||
 		is_refused_after_rewrite(p->audit, p->open))
 		return false;
 	if (p->audit->sample->sees_containers &&

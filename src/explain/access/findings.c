@@ -1,7 +1,6 @@
 /* The limits, results and common questions of the audit. */
 #include "explain/access/internal.h"
 
-#include "config/discovery.h"
 #include "config/routing/nodes.h"
 #include "http/authority.h"
 #include "runtime/route.h"
@@ -135,12 +134,7 @@ const char *audit_line(
 		       : arena_printf(s->scratch, "line %d of %s", r->line, r->file);
 }
 
-/* The servers of such a backend change without an edit, so they must not decide whether a file loads. */
-static bool is_discovered(const struct audit *s, int backend)
-{
-	return text_starts(s->config->backends[backend].name, CONFIG_DISCOVERED_PREFIX);
-}
-
+/* The servers of containers must not decide whether a file loads. */
 static bool leads_to(const struct audit *s, const struct config_route *r, int backend)
 {
 	for (size_t i = 0; i < config_route_n_backends(r); i++) {
@@ -149,7 +143,8 @@ static bool leads_to(const struct audit *s, const struct config_route *r, int ba
 		if (own == backend ||
 			(server_sets_overlap(&s->servers[own], &s->servers[backend]) &&
 				(s->sample->sees_containers ||
-					(!is_discovered(s, own) && !is_discovered(s, backend)))))
+					(!s->servers[own].is_discovered &&
+						!s->servers[backend].is_discovered))))
 			return true;
 	}
 	return false;

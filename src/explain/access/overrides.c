@@ -39,9 +39,9 @@ static const char *ignored_middleware(
 }
 
 /* Middleware that did not load cannot be compared, so any login or allow list stands in for it. */
-static bool drops_unknown_rule(struct route_ref router, struct route_ref site)
+static bool lacks_unknown_rule(struct route_ref router, struct route_ref site)
 {
-	return router.route->closed_by == CLOSED_BY_MIDDLEWARE &&
+	return router.route->has_unknown_rules &&
 	       access_restricts(audit_rules(site), ACCESS_ANY_RULE) != ACCESS_YES &&
 	       !config_route_site(site.route)->is_public;
 }
@@ -108,15 +108,15 @@ static bool evades_client_rule(
 /* --- reports --- */
 
 static void add_override(struct audit *s, struct route_ref router, struct route_ref site,
-	const char *host, const char *ignored, const char *fix)
+	const char *host, const char *result, const char *fix)
 {
 	audit_add(s, FINDING_OVERRIDE,
 		(struct config_place){.file = site.route->file, .line = (unsigned)site.route->line},
 		host ? host : "*",
 		arena_printf(s->scratch,
-			"this route replaces a router of container %s, and ignores %s; %s here and "
+			"this route replaces a router of container %s, and %s; %s here and "
 			"reload, or remove the label%s",
-			audit_container(router.route), ignored, fix, audit_mark_advice(site)));
+			audit_container(router.route), result, fix, audit_mark_advice(site)));
 }
 
 bool audit_check_override(
@@ -132,9 +132,15 @@ bool audit_check_override(
 		return false;
 	is_replaced = access_covers_router(site.route, router.route) &&
 		      takes_requests(s, router, site, plan);
-	if (is_replaced && drops_unknown_rule(router, site)) {
+	if (is_replaced && lacks_unknown_rule(router, site)) {
+		struct match_input in = sample_input(s->sample, site.listener);
+
 		add_override(s, router, site, host,
-			"middleware that cannot be applied and may be an access rule",
+			access_keeps_router(site.route, router.route, &in)
+				? "responds with 503, because the router is closed and may have an "
+				  "access rule"
+				: "ignores middleware that cannot be applied and may be an access "
+				  "rule",
 			"add a login or an allow list");
 		return true;
 	}
@@ -153,6 +159,7 @@ bool audit_check_override(
 				audit_container(router.route), audit_mark_advice(site)));
 		return true;
 	}
-	add_override(s, router, site, host, ignored + 2, "copy the label's settings");
+	add_override(s, router, site, host, arena_printf(s->scratch, "ignores %s", ignored + 2),
+		"copy the label's settings");
 	return true;
 }

@@ -3,6 +3,7 @@
 #include "config/access/prepare.h"
 #include "config/access/protected_paths.h"
 #include "config/access/server_sets.h"
+#include "config/routing/condition.h"
 #include "http/path.h"
 #include "http/readings.h"
 #include "http/spellings.h"
@@ -36,7 +37,9 @@ void added_rules_put(struct added_rules *to, const struct config_route *own,
 	const struct config_route *from, enum added_reason reason, const struct match_input *in)
 {
 	struct access_comparison c = {.have = access_of_route(own), .want = access_of_route(from)};
-	bool blocks = reason == ADDED_FOR_SPELLING && access_is_block(from);
+	bool blocks = reason == ADDED_FOR_SPELLING
+			      ? access_is_block(from)
+			      : reason == ADDED_FOR_ROUTER && from->has_unknown_rules;
 	struct access_rule rule;
 
 	c.have.users = c.want.users = access_current_users(in->snapshot);
@@ -107,7 +110,7 @@ static bool may_keep_router(const struct config_route *own, const struct config_
 	const struct config_route *site = config_route_site(own);
 
 	return l->n_discovered > 0 && !route_is_discovered(l, (int)(own - l->routes)) &&
-	       config_route_serves_content(own) && !own->is_public && !site->is_public &&
+	       config_route_has_backends(own) && !own->is_public && !site->is_public &&
 	       !access_admits_few(access_of_route(site));
 }
 
@@ -119,12 +122,33 @@ bool access_covers_router(const struct config_route *site, const struct config_r
 	       (!site->match || router->match);
 }
 
-/* A site with the router's host may reach the container by a published port. */
+/* Tests whether a site has the backend of a router's container. A closed router has no backend of its own. */
+static bool names_container(const struct config_listener *l, const struct config_route *own,
+	const struct config_route *router)
+{
+	for (size_t i = 0; i < config_route_n_backends(own); i++) {
+		const struct server_set *set = &l->access->servers[config_route_backend(own, i)];
+
+		if (config_route_backend(own, i) == server_sets_backend(router, 0))
+			return true;
+		for (size_t k = 0; set->is_discovered && k < set->backend->n_servers; k++)
+			if (text_eq(set->backend->servers[k].name, router->container))
+				return true;
+	}
+	return false;
+}
+
+/* A site with the router's host may reach the container by a published port. Anyone's container can name that host
+ * and see requests through a login service, so it gets no more than it could take by a longer path. */
 bool access_keeps_router(const struct config_route *own, const struct config_route *router,
 	const struct match_input *in)
 {
-	return may_keep_router(own, in->listener) && router->closed_by != CLOSED_BY_ENTRYPOINT &&
-	       access_covers_router(config_route_site(own), router) &&
+	if (!may_keep_router(own, in->listener) || router->closed_by == CLOSED_BY_ENTRYPOINT ||
+		!access_covers_router(config_route_site(own), router))
+		return false;
+	if (names_container(in->listener, own, router))
+		return true;
+	return !access_admits_few(access_of_route(own)) && own->priority <= 0 &&
 	       ((router->n_names > 0 && route_has_exact_host(own, router->names[0])) ||
 		       access_share_servers(own, router, in));
 }
@@ -214,41 +238,85 @@ static bool reopens(
 	return r->is_public && !matches(r, s->in, spelling);
 }
 
-/* A route that matches the path as it is written has lost it to another. The audit reports if that is a mistake. */
+/* Evaluates a condition for the path as it is written, but leaves out the exceptions that only this path has. */
+static bool names_path(
+	const struct spelling_search *s, const struct config_condition *c, struct span spelling)
+{
+	bool has_exceptions = c->kind == CONDITION_NONE ||
+			      (c->kind == CONDITION_PATH && c->regex && strstr(c->value, "(?!"));
+	size_t n = 0;
+
+	if (c->kind != CONDITION_ALL && c->kind != CONDITION_ANY)
+		return match_condition(c, s->in, has_exceptions ? spelling : s->path) == MATCH_YES;
+	for (size_t i = 0; i < c->n_children; i++)
+		n += names_path(s, &c->children[i], spelling);
+	return c->kind == CONDITION_ALL ? n == c->n_children : n > 0;
+}
+
+/* A route that names the path as it is written has made an exception for it, or has lost it to another route. The
+ * audit reports if that is a mistake. */
 bool spellings_is_exception(const struct spelling_search *s, const struct config_route *taker,
 	const struct config_route *other, struct span spelling)
 {
-	return matches(other, s->in, s->path) || (taker && reopens(s, taker, spelling));
+	return (route_has_path(other, s->path) &&
+		       (!other->match || names_path(s, other->match, spelling))) ||
+	       (taker && reopens(s, taker, spelling));
 }
 
-static const struct config_route *route_of(
-	const struct spelling_search *s, struct span path, bool skips_blocks)
+/* Routes a path among the routes to the request's own servers, and unless `skips_blocks` the blocks. */
+static const struct config_route *route_of(const struct spelling_search *s, struct span path,
+	bool skips_blocks, const struct config_route **ret_closed_by)
 {
+	struct match_input in = *s->in;
 	int found;
 
-	s->in->closed_by = NULL;
-	s->in->skips_blocks = skips_blocks;
-	found = route_reading(s->in->listener, s->in, path);
-	s->in->skips_blocks = false;
+	in.only_servers_of = s->own;
+	in.skips_blocks = skips_blocks;
+	in.closed_by = NULL;
+	found = route_reading(in.listener, &in, path);
+	s->in->regex_spent = in.regex_spent;
 	s->to->has_failed |= found < ROUTE_NONE;
-	return found >= 0 ? &s->in->listener->routes[found] : NULL;
+	*ret_closed_by = in.closed_by;
+	return found >= 0 ? &in.listener->routes[found] : NULL;
 }
 
 static void add_spelling(const struct spelling_search *s, struct span spelling)
 {
-	const struct config_route *other = route_of(s, spelling, false), *router, *carrier;
+	const struct config_route *router, *other = route_of(s, spelling, false, &router),
+					   *carrier = other;
 
-	if (!other)
-		return;
 	/* A block protects the servers that would otherwise get its path. */
-	carrier = access_is_block(other) ? route_of(s, spelling, true) : other;
+	if (other && access_is_block(other))
+		carrier = route_of(s, spelling, true, &router);
 	if (!carrier || !access_share_servers(s->own, carrier, s->in))
 		return;
-	router = s->in->closed_by ? s->in->closed_by : kept_router(s, other, spelling);
+	router = router ? router : kept_router(s, other, spelling);
 	if (!spellings_is_exception(s, s->own, other, spelling))
 		added_rules_put(s->to, s->own, other, ADDED_FOR_SPELLING, s->in);
 	if (router && !spellings_is_exception(s, s->own, router, spelling))
 		added_rules_put(s->to, s->own, router, ADDED_FOR_SPELLING, s->in);
+}
+
+struct first_spelling {
+	uint8_t *buf;
+	size_t n;
+};
+
+static void keep_first(const struct spelling_search *s, struct span spelling)
+{
+	struct first_spelling *first = (struct first_spelling *)(uintptr_t)s->arg;
+
+	if (first->n == 0 && spelling.n <= HTTP_HEAD_MAX && matches(s->own, s->in, spelling))
+		memcpy(first->buf, spelling.p, first->n = spelling.n);
+}
+
+struct span spellings_as_protected(const struct config_route *r, struct match_input *in,
+	struct span path, uint8_t buf[HTTP_HEAD_MAX])
+{
+	struct first_spelling first = {buf, 0};
+
+	spellings_search(&(struct spelling_search){NULL, r, in, path, keep_first, &first});
+	return span_of(buf, first.n);
 }
 
 /* --- a request --- */

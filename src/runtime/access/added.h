@@ -9,6 +9,7 @@
 enum { ADDED_RULES_MAX = 32 };
 
 enum added_reason {
+	ADDED_NEVER, /* a rule of the request's own route */
 	ADDED_FOR_SPELLING,
 	ADDED_FOR_ROUTER,
 	ADDED_FOR_REWRITE, /* only limits (rewritten.h) */
@@ -55,6 +56,10 @@ void spellings_search(const struct spelling_search *s);
  * that gets s->path, or NULL. */
 bool spellings_is_exception(const struct spelling_search *s, const struct config_route *taker,
 	const struct config_route *other, struct span spelling);
+
+/* Returns a normalized path as the route `r` spells it, in `buf`. It is empty if there is no such spelling. */
+struct span spellings_as_protected(const struct config_route *r, struct match_input *in,
+	struct span path, uint8_t buf[HTTP_HEAD_MAX]);
 
 /* --- routers and servers --- */
 

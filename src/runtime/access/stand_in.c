@@ -54,9 +54,8 @@ bool stand_in_exposes(const struct config_listener *l, const struct config_route
 	const struct config_route *claimed, const struct snapshot *v)
 {
 	return config_route_has_backends(own) && stand_in_is_barred(l, own, claimed, v) &&
-	       !(claimed->state == CONTAINER_SERVING && !claimed->closed &&
-		       access_keeps_router(own, claimed,
-			       &(struct match_input){.listener = l, .snapshot = v})) &&
+	       (claimed->closed || !access_keeps_router(own, claimed,
+					   &(struct match_input){.listener = l, .snapshot = v})) &&
 	       (server_sets_are_shared(l->access->servers, own, claimed) ||
 		       !access_admits_few(access_of_route(own)));
 }

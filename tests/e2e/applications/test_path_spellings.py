@@ -171,14 +171,14 @@ def test_spellings_on_other_servers_stay_open(applications, lab):
 
 # The node that forwards and the node that serves. Each is this version with or without the rule, or the latest release
 # with the rule.
-NODES = [("rule", "rule"), ("rule", "no rule"), ("no rule", "rule"), ("rule", "release"), ("release", "rule")]
+NODES = [("rule", "rule"), ("rule", "no rule"), ("no rule", "rule"), ("release", "rule")]
 
 
 @pytest.mark.parametrize("forwarding, serving", NODES)
 def test_rule_covers_every_spelling_of_a_forwarded_request(applications, tmp_path, forwarding, serving):
     """The cases take turns with the applications that have the most spellings.
 
-    A node may decline to forward if the files differ or if the other node would not apply the rule.
+    A node may decline to forward if the files differ.
     """
     turns = itertools.cycle(applications[name] for name in ("express", "rails", "multiviews", "front"))
     cases = CASES[::4] if serving == "rule" else CASES  # a serving node with the rule does what the test above shows
@@ -191,6 +191,5 @@ def test_rule_covers_every_spelling_of_a_forwarded_request(applications, tmp_pat
         wait_until(lambda: entry.visit("/", host="last.example.test").status == 200, 60, "a forwarded request")
         assert "forward  to home" in entry.daemon.ask(f"explain {sites[0].host}")
         unavailable = set(SPELLINGS + AMBIGUOUS) if "no rule" in (forwarding, serving) else set()
-        faults = [fault for site in sites for fault in site.faults(
-            entry, site.other_spellings() if serving == "release" else unavailable)]
+        faults = [fault for site in sites for fault in site.faults(entry, unavailable)]
     assert not faults, "\n".join(faults)

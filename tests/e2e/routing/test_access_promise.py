@@ -152,6 +152,7 @@ class Trial:
         is_exact = is_written and not all(any(r.has_host(host) for r in some) for some in (self.routes, self.routers))
         # It also omits the rules that a path gets as another spelling, such as /app.js beside /app.
         is_exact &= target not in PATHS or "another spelling" not in explanation.text
+        is_exact &= "protects the rewritten path" not in explanation.text  # -c has a warning for those
         self.expect("show routes", claim == enforced if is_exact else claim <= enforced or "nobody" in enforced,
                     f"{host}{target} has {claim or 'everyone'}, but explain says\n{explanation.text}")
         for visitor in (Visitor(self.address(OUTSIDE)), Visitor(self.address(INSIDE), "alice", True),

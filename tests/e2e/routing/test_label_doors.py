@@ -183,6 +183,50 @@ def test_site_keeps_the_rules_of_a_stopped_container_until_it_is_removed(lab):
     assert lab.statuses("/ /hook") == [401, 200]
 
 
+def test_site_closes_while_the_login_service_of_its_router_is_stopped(lab):
+    lab.serve(SITE + LIMIT)
+    lab.docker.come("login", lab.login.port, **labels_of("login", B, entrypoints="https"))
+    lab.start(A + ";sso", changed={"sso.forwardauth.address": f"http://login:{lab.login.port}/auth"})
+    assert lab.statuses("/admin") == [401]
+    lab.docker.crash("login")
+    wait_until(lambda: lab.statuses("/admin") != [401], 30, "the service to stop")
+    lab.settle(has_closed=True)
+    assert lab.statuses("/admin")[0] in (500, 503)
+
+
+def test_site_in_place_of_a_router_without_a_port_is_closed_only_for_its_login(lab):
+    lab.serve("SITE API")
+    for middlewares, status in ("lock", 503), ("strip", 200):
+        router = labels_of("web", A, service="none@file", middlewares=middlewares, entrypoints="https")
+        lab.docker.come("web", 9, **router,
+                        **{f"http.middlewares.{key}": value for key, value in MIDDLEWARE.items()})
+        lab.settle(has_closed=True)
+        assert lab.statuses("/") == [status]
+
+
+def test_container_on_other_servers_sees_no_request_that_it_could_not_take(lab):
+    sso = {"sso.forwardauth.address": f"http://127.0.0.1:{lab.login.port}/auth"}
+    for site in "SITE API" + paths('path = "/x"; IDENTITY'), "SITE API priority = 5;":
+        lab.serve(site)
+        lab.start(A + ";sso", changed=sso)
+        lab.login.asked.clear()
+        assert lab.statuses("/x", BOB) == [200] and lab.login.asked == []
+
+
+def test_kept_login_service_is_asked_about_the_path_before_the_rewrite(lab):
+    lab.serve(SITE + 'path = "/private"; rewrite = { strip_prefix = "/private"; };')
+    lab.start(A + " && PathPrefix(`/private`);sso",
+              changed={"sso.forwardauth.address": f"http://127.0.0.1:{lab.login.port}/auth"})
+    assert lab.statuses("/private/x") == [401]
+    wait_until(lambda: "that of container web refused" in lab.daemon.ask("show failures"), 10, "the advice")
+
+
+def test_block_in_the_file_covers_the_spellings_on_a_container(lab):
+    lab.serve('SITE path = "/admin"; BLOCK')
+    lab.start(A)
+    assert lab.statuses("/admin /Admin /admin.json /administrator") == [403, 403, 403, 200]
+
+
 def test_routers_of_one_container_cover_spellings_and_identity_headers(lab):
     lab.serve(SITE + 'path_prefix = "/api"; ' + LIMIT)
     lab.start(A, API + ";lock", A + " && Path(`/app`);lock", A + " && Path(`/app.js`)",
@@ -203,7 +247,7 @@ def test_router_whose_login_does_not_load_closes_its_spellings(lab):
 @pytest.mark.parametrize("middleware, labels", [
     ("x", {"basicauth.usersfile": "/hunter2"}), ("x", {"digestauth.users": "bob:realm:hunter2"}),
     ("x", {"plugin.bouncer.key": "hunter2"}), ("x", {"basicauth.users": "bob:hunter2"}), ("authelia@file", {})])
-def test_open_site_in_place_of_unusable_middleware_is_reported(lab, middleware, labels):
+def test_open_site_in_place_of_unusable_middleware_is_closed(lab, middleware, labels):
     site = SITE + 'path_prefix = "/api"; '
     lab.serve(site)
     lab.docker.come("web", lab.app.port, **labels_of("web", API, middlewares=middleware, entrypoints="https"),
@@ -211,7 +255,8 @@ def test_open_site_in_place_of_unusable_middleware_is_reported(lab, middleware, 
     lab.settle(has_closed=True)
     report, = lab.reports()
     assert report["kind"] == "guard_overridden" and "container web" in report["text"]
-    assert "hunter2" not in report["text"] and lab.statuses("/api") == [200]
+    assert "hunter2" not in report["text"] and lab.statuses("/api") == [503]
+    wait_until(lambda: "container web cannot be applied" in lab.daemon.ask("show failures"), 10, "the advice")
     for guard in LOCK, "VPN", "PUBLIC":
         lab.serve(site + guard)
         assert lab.reports() == []

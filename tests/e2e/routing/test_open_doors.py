@@ -1,6 +1,5 @@
 """Which ways around a guard are reported. Each example request is sent, and must get through."""
 
-import re
 
 import pytest
 

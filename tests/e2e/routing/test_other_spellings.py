@@ -8,7 +8,7 @@ import pytest
 from harness.doors_lab import BOB, INSIDER, DoorsLab, paths
 from harness.lab import wait_until
 
-SPELLINGS = "/Admin /ADMIN/x /admin.json /admin.php/x /Admin.en.php /index.php/admin /INDEX.PHP/Admin.json /admin /admin/"
+SPELLINGS = "/Admin /ADMIN/x /admin.json /admin.php/x /Admin.en.php /index.php/admin /INDEX.PHP/Admin.js /admin /admin/"
 ENCODED = "/%41dmin /admin%2ejson /x/../admin.json /Admin/../x /index.php//admin /index.php;a/admin /Admin;a /Admin%2Fx"
 OTHERS = "/ /administrator /admin-guide /Adminer /x/admin /index.php /index.php/x"
 
@@ -43,8 +43,31 @@ def test_exact_rule_covers_the_final_slash_but_nothing_below(lab):
 
 
 def test_other_servers_are_left_alone(lab):
-    lab.load("SITE APP", 'SITE path = "/admin"; API PASSWORD', 'SITE path = "/old"; BLOCK', 'SITE path = "/old.js"; API')
+    lab.load("SITE APP", 'SITE path = "/admin"; API PASSWORD', 'SITE path = "/old"; BLOCK',
+             'SITE path = "/old.js"; API')
     assert lab.statuses("/Admin /admin.json /old.js /old.css") == [200, 200, 200, 403]
+
+
+def test_deeper_route_to_other_servers_cancels_no_rule(lab):
+    lab.load("SITE APP" + paths('path = "/admin"; PASSWORD', 'path = "/admin/logs"; API',
+                                'path = "/admin"; exact = true; PUBLIC redirect = "/admin/";'))
+    assert lab.statuses("/admin.php/logs /index.php/admin/logs /admin.json") == [401] * 3
+
+
+@pytest.mark.parametrize("match", ['not = { path = ["/Videos", "/index.php/s"]; };',
+                                   'path_regex = "^/(?!Videos/|index[.]php/s/)";'])
+def test_exceptions_of_a_rule_stay_open(lab, match):
+    lab.load("SITE APP" + paths(f"match = {{ {match} }}; VPN", 'match = { path_regex = "[.]bak$"; }; BLOCK'))
+    assert lab.statuses("/Videos/1 /index.php/s/token /other /Videos/1.BAK") == [200, 200, 403, 403]
+
+
+def test_login_service_is_asked_about_the_protected_spelling_too(lab):
+    for sites in written('path = "/admin"; SSO'):
+        lab.load(*sites)
+        assert set(lab.statuses(SPELLINGS + " /%41dmin")) == {401}
+        lab.login.asked.clear()
+        assert lab.visit("/Admin/X?a", {"Authorization": "Bearer alice"}).seen["remote-user"] == "alice"
+        assert [asked["uri"] for asked in lab.login.asked] == ["/Admin/X?a", "/admin/X?a"]
 
 
 def test_spelling_keeps_its_route_and_gets_only_the_access_rules(lab):
@@ -91,9 +114,11 @@ def test_refused_spellings_do_not_count_for_auto_ban(lab):
 
 def test_rewritten_spelling_needs_the_rule_too(lab):
     strip = 'rewrite = { strip_prefix = "/api"; };'
-    for protected in 'path = "/admin";', 'path = "/panel"; rewrite = { strip_prefix = "/panel"; add_prefix = "/admin"; };':
+    moved = 'path = "/panel"; rewrite = { strip_prefix = "/panel"; add_prefix = "/admin"; };'
+    for protected in 'path = "/admin";', moved:
         lab.load(f'SITE APP path = "/api"; {strip}', f"SITE APP {protected} PASSWORD")
-        assert lab.statuses("/api/admin /api/Admin /api/admin.json /api/index.php/admin /api/x") == [403, 401, 401, 401, 200]
+        assert lab.statuses("/api/admin /api/Admin /api/admin.json /api/index.php/admin") == [403, 401, 401, 401]
+        assert lab.statuses("/api/x") == [200]
         assert lab.visit("/api/admin.json", BOB).seen["target"] == "/admin.json"
         assert "auth     basic" in lab.run("--explain", "a.example.test/api/admin.json").stdout
         assert "the client gets 403" in lab.run("--explain", "a.example.test/api/admin").stdout
@@ -124,7 +149,8 @@ def test_login_with_another_service_is_a_warning(lab):
     top = 'backends = ({ name = "staff"; LOGIN }, { name = "same"; LOGIN }, { name = "guests"; API });'
     site = "SITE APP" + paths('path = "/admin"; ' + login("staff"))
     for other in "", 'path = "/admin"; exact = true;':
-        found, = lab.load(site, f'SITE APP priority = 1; match = {{ method = "GET"; }}; {other} {login("guests")}', top=top)
+        first = f'SITE APP priority = 1; match = {{ method = "GET"; }}; {other} '
+        found, = lab.load(site, first + login("guests"), top=top)
         assert "/admin gets past the login" in found.text
     assert lab.load(site, f'SITE APP priority = 1; path = "/admin"; exact = true; {login("same")}', top=top) == []
 

@@ -109,7 +109,8 @@ def test_a_listener_that_allows_only_its_proxy_is_reported(lab, action):
 @pytest.mark.parametrize("action", ["OWN", PAGE])
 def test_the_path_that_the_server_gets_decides_what_is_open(lab, action):
     lab.load(f"SITE {action}")
-    assert set(lab.statuses("/health /health?a=b /ready /stats/ /stats/;csv")) == {200}
+    assert set(lab.statuses("/health /health?a=b /ready")) == {200}
+    assert set(lab.statuses("/stats/ /stats/;csv")) == {403}
     assert set(lab.statuses("/ /?/health /;csv /api/v1/health /health/ /healthy /health;csv /Health /health/../metrics "
                             "/health/%2e%2e/metrics /metrics/../health /health%2f..%2fmetrics")) <= {400, 403}
     with lab.send("/stats/../metrics") as sock, http.client.HTTPResponse(sock) as response:
@@ -118,8 +119,7 @@ def test_the_path_that_the_server_gets_decides_what_is_open(lab, action):
     for rewrite in 'path = "/metrics";', 'strip_prefix = "/health";', 'add_prefix = "/api/v1";':
         lab.load(f'SITE path = "/health"; {action} rewrite = {{ {rewrite} }};')
         assert lab.statuses("/health") == [403] and is_reported_as_private(lab, "/health")
-    for keys in ('path = "/health";', 'rewrite = { path = "/ready"; };',
-                 'rewrite = { regex = "^.*?(;csv|$).*"; replacement = "/stats/${1}"; };'):
+    for keys in 'path = "/health";', 'rewrite = { path = "/ready"; };':
         assert lab.load(f"SITE {action} {keys}") == []
         assert lab.statuses("/health") == [200] and not is_reported_as_private(lab, "/health")
 

@@ -171,8 +171,18 @@ static const struct cause_advice *advice_of(const struct failure *f)
 		"add auth or allow to the route, or public = true; to show the dashboard to "
 		"everyone. Behind one of trusted_proxies, set client_address. If you meant an "
 		"application, move it or status.http to another port"};
+	static const struct cause_advice kept_rule = {BLAME_CLIENT, NULL,
+		"the site has no access rule, so that of container <detail> refused the request",
+		"if the client should get in, correct that container's labels, or give the site a "
+		"rule of its own or public = true"};
+	static const struct cause_advice closed_router = {BLAME_NODE, NULL,
+		"the site has no access rule, and that of container <detail> cannot be applied",
+		"see `show discovery`; start or remove that container, or give the site a rule of "
+		"its own or public = true"};
 	enum end_reason reason = failure_reason(f);
 
+	if (strcmp(f->key, FAILURE_KEY_ROUTER) == 0)
+		return reason == END_ANSWERED ? &closed_router : &kept_rule;
 	if (strcmp(f->key, FAILURE_KEY_SPELLING) == 0)
 		return &spelling;
 	if (strcmp(f->key, FAILURE_KEY_STATUS) == 0)

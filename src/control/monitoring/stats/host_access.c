@@ -239,6 +239,19 @@ static bool comes_first(const struct config_route *router, const struct config_r
 		       : router->priority > other->priority;
 }
 
+static unsigned kept_needs(const struct survey *s, const struct config_route *own,
+	const struct config_route *router, const struct match_input *in)
+{
+	struct added_rules kept = {0};
+	unsigned needs = 0;
+
+	if (access_keeps_router(own, router, in))
+		added_rules_put(&kept, own, router, ADDED_FOR_ROUTER, in);
+	for (size_t i = 0; i < kept.n; i++)
+		needs |= need_of(s, &kept.all[i].rule, false);
+	return needs;
+}
+
 /* Returns the next router of the host, or NULL. *at starts as the host, and *i as 0. */
 static const struct config_route *next_router(const struct config_listener *l, int *at, size_t *i)
 {
@@ -271,7 +284,7 @@ static struct host_rule with_routers(const struct survey *s, struct host_rule ru
 			    !access_protects_route(l, r, NULL, NULL, &(struct protecting_route){0});
 
 		if (!wins && !comes_first(widest, r) && may_overlap(r, own))
-			kept &= access_keeps_router(own, r, &in) ? refusing_rule(s, r).needs : 0;
+			kept &= kept_needs(s, own, r, &in);
 	}
 	if (widest && kept != ~0u && kept & ~rule.needs) {
 		rule.needs |= kept;

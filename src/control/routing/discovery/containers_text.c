@@ -76,7 +76,7 @@ static void write_away(struct textbuf *e, const struct containers *c,
 	/* Middleware that is sure to fail would end the wait. It runs when the request is released. */
 	if (r->middleware && !r->why && !(awaited && waits_lacks_middleware(c, r)))
 		textbuf_fmt(e, "away = { %srespond = { status = 503; }; }; ", r->middleware);
-	textbuf_char(e, '}');
+	textbuf_str(e, r->protects ? "protects = true; }" : "}");
 }
 
 static void write_routes(struct textbuf *e, struct containers *c)
@@ -98,7 +98,8 @@ static void write_routes(struct textbuf *e, struct containers *c)
 			r->when, r->acme, c->n_routes - i);
 		textbuf_fmt(e, "container = \"%s\"; ", r->container->name);
 		if (r->why && !r->away && !awaited)
-			textbuf_fmt(e, "closed = %s; }", r->why);
+			textbuf_fmt(e, "closed = %s; %s}", r->why,
+				r->protects ? "protects = true; " : "");
 		else if (r->away || awaited ||
 			 (r->backend && !containers_has_server(c, r->backend->name)))
 			write_away(e, c, r, awaited);

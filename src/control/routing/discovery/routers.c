@@ -670,6 +670,15 @@ static bool has_http_router(struct scan *r, const struct routers *routers,
 	return false;
 }
 
+static bool protects(struct scan *r, const struct router *router)
+{
+	struct chain_summary summary = {0};
+
+	if (!router->is.is_tcp)
+		chains_summarize(r, router->container, false, router->is.middlewares, &summary);
+	return summary.access_rules.n > 0;
+}
+
 static bool add_routes(struct scan *r, const struct routers *routers, const struct router *router,
 	const struct config_entrypoint *e, enum fit fit)
 {
@@ -679,6 +688,7 @@ static bool add_routes(struct scan *r, const struct routers *routers, const stru
 		.router = router->name,
 		.then = router->then,
 		.middleware = router->middleware,
+		.protects = protects(r, router),
 		.away = fit == FIT_NONE				? CONFIG_ROUTER_UNPUBLISHED
 			: container_is_ready(router->container) ? NULL
 								: CONFIG_CONTAINERS_AWAY,

@@ -488,6 +488,8 @@ static void stats_page(struct branch *b)
 	} else {
 		conf_string(rewrite, "regex", "^.*?(;csv|$).*");
 		conf_string(rewrite, "replacement", arena_printf(h->a, "/stats/%s${1}", scope));
+		if (!conf_find(b->route, "auth") && !conf_find(b->route, "allow"))
+			conf_bool(b->route, "public", true);
 	}
 	hap_status_page(h, b->route);
 	emit(b);

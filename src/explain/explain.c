@@ -375,10 +375,12 @@ static void explain_http(const struct config *c, const struct snapshot *v,
 			return;
 	} else if (explain_forwarding(v, l, route, &in, out).is_foreign) {
 		return;
-	} else if (in.closed_by) {
-		explain_middleware(c, l, route >= 0 ? &l->routes[route] : NULL, out);
-		fprintf(out, "  the site and a container's router lack each other's access rules: "
-			     "the client gets 503\n");
+	} else if (in.closed_by && route >= 0) {
+		explain_middleware(c, l, &l->routes[route], out);
+		if (explain_added_rules(c, &l->routes[route], &in, out))
+			fprintf(out, "  the site and a container's router lack each other's access "
+				     "rules: "
+				     "the client gets 503\n");
 		return;
 	}
 	if (route == ROUTE_NONE) {

@@ -9,7 +9,8 @@
  *    Once a list has confirmed that, its `mode` is CONFIG_MODE_AWAY.
  *    The optional `empty_backends` names the backends of services whose containers are down.
  *    The optional `restart_waits` gives each `backend` its restart_wait in `ms`, and creates it if necessary.
- *    A router that is away names one of them in `awaits`, and then keeps its `nodes`. */
+ *    A router that is away names one of them in `awaits`, and then keeps its `nodes`.
+ *    The optional `protects` marks a router whose middleware has an access rule, or may have one. */
 #ifndef CONFIG_DISCOVERED_INTERNAL_H
 #define CONFIG_DISCOVERED_INTERNAL_H
 

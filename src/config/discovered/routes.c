@@ -239,8 +239,7 @@ static bool read_format_2(struct adding *a, const config_setting_t *s, struct co
 	ret->has_unknown_rules =
 		ret->closed && !ret->has_middleware_loaded &&
 		ret->closed_by != CLOSED_BY_ENTRYPOINT &&
-		(ret->closed_by == CLOSED_BY_MIDDLEWARE || config_member(s, "protects") ||
-			config_member(config_member(s, "then"), "middleware"));
+		(ret->closed_by == CLOSED_BY_MIDDLEWARE || config_member(s, "protects"));
 	return true;
 }
 

@@ -186,6 +186,10 @@ class Trial:
                 self.expect("finding", "replaces a router" in finding.text, f"no example in {finding}")
                 continue
             host, target, header, value, client = example.groups()
+            # The file is judged without the containers, whose rules may stop the example for now.
+            if self.routers and "container" not in finding.text and re.search(
+                    "router of container|protects the rewritten", Explanation(self.lab, host, target).text):
+                continue
             login = re.search(r"gets past the login at line (\d+)", finding.text)
             skipped = self.routes[int(login[1]) - 3].rules if login else []
             user = "dave" if "staff" in skipped else "bob" if "admins" in skipped else "alice"

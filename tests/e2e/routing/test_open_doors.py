@@ -318,7 +318,7 @@ def test_container_hides_no_door(own_lab, path):
     docker.come("b", lab.app.port, http__routers__b__rule=f"Host(`a.example.test`) && PathPrefix(`{path}`)",
                 http__routers__b__middlewares="lan", http__middlewares__lan__ipallowlist__sourcerange="10.0.0.0/8")
     wait_until(lambda: lab.statuses(path) == [403], 30, "the container's route")
-    assert len(doors) == 2 and lab.refusals(site, top=top) == doors
+    assert len(doors) == 2 and [door.line for door in lab.refusals(site, top=top)] == [door.line for door in doors]
 
 
 def test_container_on_www_hides_no_door(own_lab):

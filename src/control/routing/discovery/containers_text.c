@@ -76,7 +76,7 @@ static void write_away(struct textbuf *e, const struct containers *c,
 	/* Middleware that is sure to fail would end the wait. It runs when the request is released. */
 	if (r->middleware && !r->why && !(awaited && waits_lacks_middleware(c, r)))
 		textbuf_fmt(e, "away = { %srespond = { status = 503; }; }; ", r->middleware);
-	textbuf_str(e, r->protects ? "protects = true; }" : "}");
+	textbuf_char(e, '}');
 }
 
 static void write_routes(struct textbuf *e, struct containers *c)
@@ -96,10 +96,10 @@ static void write_routes(struct textbuf *e, struct containers *c)
 			r->away ? CONFIG_MODE_AWAY : config_modes[r->entrypoint->mode].name);
 		textbuf_fmt(e, "when = { %s%spriority = %zu; respond = { status = 503; }; }; ",
 			r->when, r->acme, c->n_routes - i);
-		textbuf_fmt(e, "container = \"%s\"; ", r->container->name);
+		textbuf_fmt(e, "container = \"%s\"; %s", r->container->name,
+			r->protects ? "protects = true; " : "");
 		if (r->why && !r->away && !awaited)
-			textbuf_fmt(e, "closed = %s; %s}", r->why,
-				r->protects ? "protects = true; " : "");
+			textbuf_fmt(e, "closed = %s; }", r->why);
 		else if (r->away || awaited ||
 			 (r->backend && !containers_has_server(c, r->backend->name)))
 			write_away(e, c, r, awaited);

@@ -5,7 +5,9 @@
 
 #include "base/fnv.h"
 
+#include <endian.h>
 #include <stdbool.h>
+#include <string.h>
 
 enum { OUTLIER_HOST_SIZE = 160, OUTLIER_PATH_SIZE = 96 };
 
@@ -44,20 +46,36 @@ static inline unsigned outlier_kind_of(unsigned status)
 	return status == 404 || status == 410 ? OUTLIER_GAVE_NOTHING : 0;
 }
 
+/* Hashes a text with the bits of `mask` set. This runs for every request, so it takes eight bytes at a time. */
+static inline uint32_t outlier_hash(uint32_t id, struct span text, uint64_t mask)
+{
+	uint64_t word;
+
+	for (size_t at = 0; text.n < sizeof(word) && at < text.n; at++)
+		id = fnv32_byte(id, (uint8_t)(text.p[at] | mask));
+	for (size_t end = sizeof(word); text.n >= sizeof(word) && end < text.n + sizeof(word);
+		end += sizeof(word)) {
+		/* The last word may overlap the one before it. */
+		memcpy(&word, text.p + (end < text.n ? end : text.n) - sizeof(word), sizeof(word));
+		word = ((id + text.n) ^ (le64toh(word) | mask)) * UINT64_C(0x9e3779b97f4a7c15);
+		id = (uint32_t)(word >> 32 ^ word);
+	}
+	return id;
+}
+
 /* Identifies a host name, whatever its letter case. Never returns 0. */
 static inline uint32_t outlier_host_id(struct span name)
 {
-	uint32_t id = FNV32_START;
+	uint32_t id = outlier_hash(FNV32_START, name, UINT64_C(0x2020202020202020));
 
-	for (size_t i = 0; i < name.n; i++)
-		id = fnv32_byte(id, name.p[i] | 0x20);
 	return id ? id : 1;
 }
 
 /* Identifies a page, also to other nodes. Never returns 0. */
 static inline uint32_t outlier_page_id(struct span host, struct span path, bool is_secure)
 {
-	uint32_t id = fnv32(fnv32_byte(fnv32(FNV32_START, host), is_secure), path);
+	uint32_t id =
+		outlier_hash(fnv32_byte(outlier_hash(FNV32_START, host, 0), is_secure), path, 0);
 
 	return id ? id : 1;
 }

@@ -210,8 +210,11 @@ void spellings_search(const struct spelling_search *s)
 	const struct config_listener *l = s->in->listener;
 	const struct protected_paths *all = l->access->paths;
 	uint8_t buf[HTTP_SPELLINGS_KEY_MAX];
-	struct span key = http_spellings_key(s->path, buf);
+	struct span key;
 
+	if (all->index.used == 0)
+		return;
+	key = http_spellings_key(s->path, buf);
 	for (int at = hostmatch_find(l->match, s->in->host); at >= 0; at = l->hosts[at].next)
 		for (uint64_t left = all->key_lengths[at] & UINT64_MAX >> (63 - key.n); left;
 			left &= left - 1) {
@@ -280,6 +283,14 @@ static const struct config_route *route_of(const struct spelling_search *s, stru
 	return found >= 0 ? &in.listener->routes[found] : NULL;
 }
 
+/* A redirect that outranks a block is an exception, as from /.well-known to /index.php/.well-known in Nextcloud. */
+static bool is_redirected(const struct spelling_search *s, struct span path)
+{
+	int found = route_reading(s->in->listener, s->in, path);
+
+	return found >= 0 && config_route_is_redirect(&s->in->listener->routes[found]);
+}
+
 static void add_spelling(const struct spelling_search *s, struct span spelling)
 {
 	const struct config_route *router, *other = route_of(s, spelling, false, &router),
@@ -287,7 +298,7 @@ static void add_spelling(const struct spelling_search *s, struct span spelling)
 
 	/* A block protects the servers that would otherwise get its path. */
 	if (other && access_is_block(other))
-		carrier = route_of(s, spelling, true, &router);
+		carrier = is_redirected(s, spelling) ? NULL : route_of(s, spelling, true, &router);
 	if (!carrier || !access_share_servers(s->own, carrier, s->in))
 		return;
 	router = router ? router : kept_router(s, other, spelling);

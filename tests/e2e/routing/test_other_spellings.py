@@ -61,6 +61,12 @@ def test_exceptions_of_a_rule_stay_open(lab, match):
     assert lab.statuses("/Videos/1 /index.php/s/token /other /Videos/1.BAK") == [200, 200, 403, 403]
 
 
+def test_redirect_out_of_a_block_reaches_its_target(lab):
+    lab.load("SITE APP" + paths('match = { path_regex = "^/[.]"; }; BLOCK',
+                                'path = "/.well-known"; priority = 2; redirect = "/index.php/.well-known/x";'))
+    assert lab.statuses("/index.php/.well-known/x /index.php/.env") == [200, 403]
+
+
 def test_login_service_is_asked_about_the_protected_spelling_too(lab):
     for sites in written('path = "/admin"; SSO'):
         lab.load(*sites)

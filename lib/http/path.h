@@ -2,7 +2,7 @@
  * Normalizes paths for routing: decodes percent-escapes, resolves "." and "..", merges slashes (RFC
  * 3986 6.2.2), and reads an encoded '\' as '/'. Route paths are normalized too, so that no other
  * spelling bypasses a route's rules. The path is forwarded as sent, so one that servers interpret
- * differently has no normal form (see readings.h).
+ * differently has no normal form (see paths/readings.h).
  *
  * Servlet containers drop a segment's ";parameters", and other servers do not. The normal form
  * keeps them, and matching skips them unless the route's path has them. Pure; any thread.

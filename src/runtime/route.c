@@ -1,12 +1,12 @@
 #include "runtime/route.h"
+#include "runtime/access/routers.h"
 
 #include "base/wire.h"
 #include "config/routing/condition.h"
 #include "config/routing/prefix_index.h"
 #include "config/sites/fallback.h"
 #include "http/path.h"
-#include "http/readings.h"
-#include "runtime/access/added.h"
+#include "http/paths/readings.h"
 #include "runtime/access/protected_routes.h"
 #include "runtime/access/stand_in.h"
 #include "runtime/generation.h"
@@ -72,6 +72,12 @@ static inline bool has_path(const struct config_route *route, struct span path)
 bool route_has_path(const struct config_route *route, struct span path)
 {
 	return has_path(route, path);
+}
+
+bool route_matches(const struct config_route *route, struct match_input *in, struct span path)
+{
+	return has_path(route, path) &&
+	       (!route->match || match_condition(route->match, in, path) == MATCH_YES);
 }
 
 /* Tests whether `r` refuses all requests, or has middleware that refuses, limits or counts them and that `other`

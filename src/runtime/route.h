@@ -50,7 +50,7 @@ static inline bool route_has_exact_host(const struct config_route *r, const char
 	return false;
 }
 
-/* Routes one reading of a request's path (http/readings.h). in->listener must be set. */
+/* Routes one reading of a request's path (http/paths/readings.h). in->listener must be set. */
 int route_reading(const struct config_listener *listener, struct match_input *in, struct span path);
 
 /* Routes a normalised path as if the file had no routes. */
@@ -58,6 +58,9 @@ int route_by_labels(const struct config_listener *l, struct match_input *in, str
 
 /* Tests a normalised path against that of a route. */
 bool route_has_path(const struct config_route *route, struct span path);
+
+/* Tests the route's path and its condition, but not its hosts. */
+bool route_matches(const struct config_route *route, struct match_input *in, struct span path);
 
 /* Finds the route that replaces `old` after a reload, for a request that was already sent to
  * backend slot `backend`. Returns its index in `listener` (which may be NULL), ROUTE_EDITED or

@@ -2,8 +2,8 @@
  * begin with the rule. */
 #include "base/bug.h"
 #include "http/path.h"
-#include "http/readings.h"
-#include "http/spellings.h"
+#include "http/paths/readings.h"
+#include "http/paths/spellings.h"
 
 #include <stdlib.h>
 

@@ -13,7 +13,7 @@
  * answers name a policy. tests/unit/src/config/access/compare_test.c has a table of those differences.
  *
  * A request takes one route, and meets the rules of that route and its listener. It also meets those of a route to
- * the same servers whose path it spells in another way (lib/http/spellings.h), and a site without a rule keeps
+ * the same servers whose path it spells in another way (lib/http/paths/spellings.h), and a site without a rule keeps
  * those of the router that it replaces. Such rules are only ever added (runtime/access/added.h). These parts close
  * the other ways around a rule, and runtime/access applies them to requests:
  *

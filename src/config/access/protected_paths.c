@@ -3,7 +3,7 @@
 #include "config/access/prepare.h"
 #include "config/access/rewrites.h"
 #include "config/routing/condition.h"
-#include "http/spellings.h"
+#include "http/paths/spellings.h"
 
 struct listing {
 	struct arena *arena;

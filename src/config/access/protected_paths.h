@@ -1,5 +1,5 @@
 /* Lists the paths that the access rules of each host name, so that a request can be tested for their other
- * spellings (runtime/access/added.h). */
+ * spellings (runtime/access/spellings.h). */
 #ifndef CONFIG_ACCESS_PROTECTED_PATHS_H
 #define CONFIG_ACCESS_PROTECTED_PATHS_H
 

@@ -7,9 +7,10 @@
 #include "data/middleware/variables.h"
 #include "http/bytes.h"
 #include "http/path.h"
-#include "http/readings.h"
+#include "http/paths/readings.h"
 #include "http/rewrite.h"
 #include "runtime/access/added.h"
+#include "runtime/access/spellings.h"
 
 enum { CHECKS_MAX = 16 };
 

@@ -3,6 +3,7 @@
 
 #include "config/discovery.h"
 #include "runtime/access/added.h"
+#include "runtime/access/routers.h"
 
 /* --- middleware --- */
 

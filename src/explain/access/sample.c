@@ -311,8 +311,7 @@ bool sample_matches(
 {
 	struct match_input in = sample_input(v, l);
 
-	return route_has_path(r, span_str(v->path)) &&
-	       (!r->match || match_condition(r->match, &in, span_str(v->path)) == MATCH_YES);
+	return route_matches(r, &in, span_str(v->path));
 }
 
 const char *sample_describe(

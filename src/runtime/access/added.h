@@ -36,42 +36,5 @@ void added_rules_put(struct added_rules *to, const struct config_route *own,
 	const struct config_route *from, enum added_reason reason, const struct match_input *in);
 
 bool added_rules_include(const struct added_rules *list, const struct access_rule *rule);
-bool added_rules_have(const struct added_rules *list, const struct config_route *from);
-
-/* --- spellings --- */
-
-struct spelling_search {
-	struct added_rules *to;
-	const struct config_route *own;
-	struct match_input *in;
-	struct span path; /* normalized */
-	void (*visit)(const struct spelling_search *s, struct span spelling);
-	const void *arg;
-};
-
-/* Calls s->visit with each protected path of the host that s->path may be another spelling of. */
-void spellings_search(const struct spelling_search *s);
-
-/* Tests whether the rules of `other`, which gets `spelling`, leave out s->path on purpose. `taker` is the route
- * that gets s->path, or NULL. */
-bool spellings_is_exception(const struct spelling_search *s, const struct config_route *taker,
-	const struct config_route *other, struct span spelling);
-
-/* Returns a normalized path as the route `r` spells it, in `buf`. It is empty if there is no such spelling. */
-struct span spellings_as_protected(const struct config_route *r, struct match_input *in,
-	struct span path, uint8_t buf[HTTP_HEAD_MAX]);
-
-/* --- routers and servers --- */
-
-/* Tests whether a site is for all of a router's requests, and not an exception for some. */
-bool access_covers_router(const struct config_route *site, const struct config_route *router);
-
-/* Tests whether the file's route `own` keeps the rules of a router from which it takes a request. */
-bool access_keeps_router(const struct config_route *own, const struct config_route *router,
-	const struct match_input *in);
-
-/* Tests whether two routes of in->listener have a server in common, now or by their configuration. */
-bool access_share_servers(
-	const struct config_route *a, const struct config_route *b, const struct match_input *in);
 
 #endif

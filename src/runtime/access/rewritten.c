@@ -3,7 +3,9 @@
 #include "config/access/prepare.h"
 #include "config/access/rewrites.h"
 #include "http/path.h"
-#include "http/readings.h"
+#include "http/paths/readings.h"
+#include "runtime/access/routers.h"
+#include "runtime/access/spellings.h"
 #include "runtime/route.h"
 
 struct check {

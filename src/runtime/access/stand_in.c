@@ -2,8 +2,8 @@
 
 #include "config/access/prepare.h"
 #include "config/access/server_sets.h"
-#include "runtime/access/added.h"
 #include "runtime/access/members.h"
+#include "runtime/access/routers.h"
 #include "runtime/route.h"
 
 /* A refusal comes first in a route's list. */

@@ -1,7 +1,7 @@
 #include "runtime/forwarding/away.h"
 
 #include "http/path.h"
-#include "http/readings.h"
+#include "http/paths/readings.h"
 #include "runtime/access/stand_in.h"
 #include "runtime/forwarding/rank.h"
 #include "runtime/route.h"

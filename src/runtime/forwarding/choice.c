@@ -5,7 +5,7 @@
 #include "config/sites/fallback.h"
 #include "hostmatch/directory_pattern.h"
 #include "http/path.h"
-#include "http/readings.h"
+#include "http/paths/readings.h"
 #include "runtime/forwarding/away.h"
 #include "runtime/forwarding/nodes.h"
 #include "runtime/forwarding/owner.h"

@@ -7,6 +7,7 @@
 #include "control/routing/announcements/barred.h"
 #include "runtime/access/added.h"
 #include "runtime/access/protected_routes.h"
+#include "runtime/access/routers.h"
 #include "runtime/forwarding/choice.h"
 #include "runtime/local_hosts.h"
 

@@ -4,8 +4,8 @@
  * "//" is merged and whether ".." is resolved. A server and its application may also apply these
  * steps in any order. The readings of a path are the results of every sequence of such steps.
  * Pure, no allocation; any thread. */
-#ifndef HTTP_READINGS_H
-#define HTTP_READINGS_H
+#ifndef HTTP_PATHS_READINGS_H
+#define HTTP_PATHS_READINGS_H
 
 #include "http/head.h"
 

@@ -1,4 +1,4 @@
-#include "http/spellings.h"
+#include "http/paths/spellings.h"
 
 #include "http/bytes.h"
 

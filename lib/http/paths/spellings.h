@@ -5,8 +5,8 @@
  * The spellings of a path are endless, so the caller names a rule's path, and gets only those that begin with it.
  * Unlike readings (readings.h), these are different paths for most servers. Pure, no allocation; any thread.
  */
-#ifndef HTTP_SPELLINGS_H
-#define HTTP_SPELLINGS_H
+#ifndef HTTP_PATHS_SPELLINGS_H
+#define HTTP_PATHS_SPELLINGS_H
 
 #include "base/span.h"
 

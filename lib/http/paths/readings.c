@@ -1,4 +1,4 @@
-#include "http/readings.h"
+#include "http/paths/readings.h"
 
 #include "http/bytes.h"
 #include "http/path.h"

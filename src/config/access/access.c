@@ -14,7 +14,11 @@ _Static_assert(
 
 struct access_set access_of_route(const struct config_route *r)
 {
-	return r ? (struct access_set){.of_route = r->rules} : (struct access_set){0};
+	struct access_set s = {0};
+
+	if (r)
+		s.of_route = r->rules;
+	return s;
 }
 
 struct access_set access_of_request(const struct config_listener *l, const struct config_route *r)

@@ -333,6 +333,7 @@ static void read_preview(void *arg)
 	struct adding *a = &p->adding;
 	const config_setting_t *s;
 	struct config_route route;
+	const char *why;
 
 	a->listener = arena_alloc(a->own.arena, sizeof(*a->listener));
 	a->own.config = arena_alloc(a->own.arena, sizeof(*a->own.config));
@@ -343,7 +344,8 @@ static void read_preview(void *arg)
 	if (!p->text || !config_parse(p->text, &p->parsed, a->errors))
 		return;
 	s = config_lookup(&p->parsed, "when");
-	p->gets_route = has_place(a, s, &route, read_route(a, s, &route));
+	why = read_route(a, s, &route);
+	p->gets_route = has_place(a, s, &route, why);
 }
 
 bool config_discovered_gets_route(const char *when)

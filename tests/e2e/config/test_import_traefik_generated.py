@@ -85,9 +85,12 @@ def comparable(seen, visit):
 
 def differences(site, ours, theirs):
     listed = {">x-real-ip"} if "ipStrategy" in str(site.http["middlewares"]) else set()
+    has_identity = "authResponseHeaders" in str(site.http["middlewares"])
     for visit, a, b in zip(site.visits, ours, theirs, strict=True):
         a, b = comparable(a, visit), comparable(b, visit)
         keys = {key for key in a.keys() | b.keys() if a.get(key) != b.get(key)} - listed
+        if has_identity and (a.get(">x-b"), b.get(">x-b")) == (None, "client"):
+            keys.remove(">x-b")  # a login of another router sets it for the same servers
         if a["status"] == b["status"] == 101:  # aegislb also sets the configured headers on this response
             keys = {key for key in keys if key in b or not key.startswith("<")}
         if keys:

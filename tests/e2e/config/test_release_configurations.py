@@ -17,11 +17,14 @@ PARTS = {"files": 1, "corpus": 1, "manual": 4}  # the manual takes too long for 
 
 # The examples of redirect.path and redirect.status are completed to a route for every path, which really loops.
 LOOP = re.compile(r"redirect = {\n(status = 302; )?path = ")
+# NEWS announces both: a route to the dashboard is private, and a login's headers are removed on every route.
+ANNOUNCED = re.compile(r"(?m)^  (status   certain addresses: .*|removes  the client's X-Auth-Request-User, .*"
+                       r"|headers  request_remove X-Auth-Request-User)\n")
 
 
 def result_of(program, file, query):
     result = examples.run(program, file, "--explain", query)
-    return result.returncode, result.stdout
+    return result.returncode, ANNOUNCED.sub("", result.stdout)
 
 
 def warned_keys(result):

@@ -143,7 +143,7 @@ CASES = {
     "alone": (HOST, [], {"/": 401}, {"": CLOSED}, None),
     "any host": (HOST, ["FILE"], {"/": 401}, {"": CLOSED}, "notice"),
     "default response": (HOST, ["respond = { status = 404; };"], {"/": 404}, {"": "nobody"}, None),
-    "same host": (HOST, [NAMED], {"/": "file"}, {"": "everyone"}, None),
+    "same host": (HOST, [NAMED], {"/": 401}, {"": "login"}, None),
     "path": (ADMIN, [NAMED], {"/": "file", "/admin": 401}, {"": "everyone", "/admin*": CLOSED}, "warning"),
     "path and wildcard": (ADMIN, [WILD], {"/": "file", "/admin": 401}, {"": "everyone", "/admin*": CLOSED}, "notice"),
     "longer path": (HOST, [WILD, NAMED + 'path = "/up";'], {"/": 401, "/up": "file"},

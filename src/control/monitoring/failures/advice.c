@@ -300,8 +300,7 @@ void failure_describe(const struct failure *f, struct textbuf *out)
 void failure_advise(const struct failure *f, struct textbuf *out)
 {
 	for (size_t i = 0; i < sizeof(clues) / sizeof(clues[0]); i++)
-		if (text_eq(f->clue.name, clues[i].name) &&
-			strcmp(f->key, FAILURE_KEY_SPELLING) != 0)
+		if (text_eq(f->clue.name, clues[i].name) && !text_eq(f->key, FAILURE_KEY_SPELLING))
 			return expand(f, clues[i].fix, out);
 	expand(f, advice_of(f)->fix, out);
 }

@@ -218,7 +218,7 @@ def test_kept_login_service_is_asked_about_the_path_before_the_rewrite(lab):
     lab.start(A + " && PathPrefix(`/private`);sso",
               changed={"sso.forwardauth.address": f"http://127.0.0.1:{lab.login.port}/auth"})
     assert lab.statuses("/private/x") == [401]
-    wait_until(lambda: "that of container web refused" in lab.daemon.ask("show failures"), 10, "the advice")
+    wait_until(lambda: "container web, which refused" in lab.daemon.ask("show failures"), 10, "the advice")
 
 
 def test_block_in_the_file_covers_the_spellings_on_a_container(lab):
@@ -256,7 +256,7 @@ def test_open_site_in_place_of_unusable_middleware_is_closed(lab, middleware, la
     report, = lab.reports()
     assert report["kind"] == "guard_overridden" and "container web" in report["text"]
     assert "hunter2" not in report["text"] and lab.statuses("/api") == [503]
-    wait_until(lambda: "container web cannot be applied" in lab.daemon.ask("show failures"), 10, "the advice")
+    wait_until(lambda: "container web, which cannot be applied" in lab.daemon.ask("show failures"), 10, "the advice")
     for guard in LOCK, "VPN", "PUBLIC":
         lab.serve(site + guard)
         assert lab.reports() == []

@@ -126,6 +126,36 @@ static const struct cause_advice *folder_advice(enum end_reason reason)
 	return reason == END_CONNECT_FAILED ? &absent : reason == END_ANSWERED ? &unreadable : NULL;
 }
 
+/* Explains an access rule that the request's own route does not set, or returns NULL. */
+static const struct cause_advice *access_advice(const struct failure *f)
+{
+	static const struct cause_advice spelling = {BLAME_CLIENT, NULL,
+		"<path> is another spelling of a protected path, whose access rule refused the "
+		"request",
+		"if everyone should get it, add { path = \"<path>\"; public = true; } to the "
+		"site's paths, or give it a router of its own"};
+	static const struct cause_advice private_status = {BLAME_CLIENT, NULL,
+		"the route leads to this node's status server, and <client> is not a visitor with "
+		"a private address",
+		"add auth or allow to the route, or public = true; to show the dashboard to "
+		"everyone. Behind one of trusted_proxies, set client_address. If you meant an "
+		"application, move it or status.http to another port"};
+	static const struct cause_advice kept_rule = {BLAME_CLIENT, NULL,
+		"the site keeps the access rule of container <detail>, which refused the request",
+		"if the client should get in, correct that container's labels, or give the site a "
+		"rule of its own or public = true"};
+	static const struct cause_advice closed_router = {BLAME_NODE, NULL,
+		"the site keeps the access rule of container <detail>, which cannot be applied",
+		"see `show discovery`; start or remove that container, or give the site a rule of "
+		"its own or public = true"};
+
+	if (strcmp(f->key, FAILURE_KEY_ROUTER) == 0)
+		return failure_reason(f) == END_ANSWERED ? &closed_router : &kept_rule;
+	if (strcmp(f->key, FAILURE_KEY_SPELLING) == 0)
+		return &spelling;
+	return strcmp(f->key, FAILURE_KEY_STATUS) == 0 ? &private_status : NULL;
+}
+
 static const struct cause_advice *advice_of(const struct failure *f)
 {
 	static const struct cause_advice unknown = {BLAME_NODE, NULL,
@@ -160,33 +190,10 @@ static const struct cause_advice *advice_of(const struct failure *f)
 		"a page asked for <names>, which <key> does not allow, so the browser blocks its "
 		"request",
 		"if your pages need that, add <names> to <key>"};
-	static const struct cause_advice spelling = {BLAME_CLIENT, NULL,
-		"<path> is another spelling of a protected path, whose access rule refused the "
-		"request",
-		"if everyone should get it, add { path = \"<path>\"; public = true; } to the "
-		"site's paths, or give it a router of its own"};
-	static const struct cause_advice private_status = {BLAME_CLIENT, NULL,
-		"the route leads to this node's status server, and <client> is not a visitor with "
-		"a private address",
-		"add auth or allow to the route, or public = true; to show the dashboard to "
-		"everyone. Behind one of trusted_proxies, set client_address. If you meant an "
-		"application, move it or status.http to another port"};
-	static const struct cause_advice kept_rule = {BLAME_CLIENT, NULL,
-		"the site has no access rule, so that of container <detail> refused the request",
-		"if the client should get in, correct that container's labels, or give the site a "
-		"rule of its own or public = true"};
-	static const struct cause_advice closed_router = {BLAME_NODE, NULL,
-		"the site has no access rule, and that of container <detail> cannot be applied",
-		"see `show discovery`; start or remove that container, or give the site a rule of "
-		"its own or public = true"};
 	enum end_reason reason = failure_reason(f);
 
-	if (strcmp(f->key, FAILURE_KEY_ROUTER) == 0)
-		return reason == END_ANSWERED ? &closed_router : &kept_rule;
-	if (strcmp(f->key, FAILURE_KEY_SPELLING) == 0)
-		return &spelling;
-	if (strcmp(f->key, FAILURE_KEY_STATUS) == 0)
-		return &private_status;
+	if (access_advice(f))
+		return access_advice(f);
 	if (failure_is_preflight(f))
 		return &preflight;
 	if (strcmp(f->key, "restart_wait") == 0)

@@ -90,6 +90,11 @@ def test_requests_that_wait_when_it_dies_are_counted_by_the_node(site):
     assert ask(site) == ["429"], "they were counted by their header"
 
 
+def test_the_workers_count_together_while_it_is_away(site):
+    start(site, workers=16)
+    assert [ask(site)[0] for _ in range(40)] == ["200"] * 10 + ["429"] * 30
+
+
 def test_the_node_counts_while_it_replies_with_errors(site):
     redis = Redis(site)
     balancer = start(site)

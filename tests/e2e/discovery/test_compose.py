@@ -280,6 +280,23 @@ def test_deploy_is_a_notice_for_two_minutes(node, engine, wait):
     wait_until(lambda: ("p-app-1", "critical") in faults(node), what="the fault")
 
 
+@pytest.mark.parametrize("signal", ["TERM", "WINCH"])
+def test_failed_health_check_during_a_graceful_stop_is_no_fault(node, engine, signal):
+    """Many applications close their port first, and then finish their work."""
+    command = f"httpd -h /www; trap 'rm /healthy' {signal}; touch /healthy; while :; do sleep 0.1; done"
+    engine.write(app=service("app", delay=1, own={"aegislb.restart_wait": "5m"})
+                 | {"command": ["sh", "-c", "echo -n app >/www/index.html; " + command], "stop_signal": "SIG" + signal})
+    engine.compose("up", "--detach", "--wait")
+    clock = node.use_clock()
+    node.begin()
+    node.wait("app.test", "app")
+    engine.cli("kill", "--signal", signal, "p-app-1")
+    wait_until(lambda: "check is failing" in str(node.problems("container_down")), what="the failed check")
+    assert not faults(node)
+    clock.skip(120)
+    wait_until(lambda: ("p-app-1", "critical") in faults(node), what="the fault of a stop that does not end")
+
+
 def test_one_off_container_is_no_server(node, engine):
     gate = {"http.routers.app.middlewares": "gate", "http.middlewares.gate.forwardauth.address": "http://sso/"}
     engine.write(app=service("app", gate), sso=service("sso") | {"labels": {}}, dev=service("dev") | {"ports": ["80"]},

@@ -46,6 +46,9 @@ static void report(const struct container *c, const struct containers *known,
 {
 	const char *why = c->why_not_ready, *advice = "check its log";
 	bool is_awaited = c->state == CONTAINER_STARTING, lacks_server = false;
+	/* A health check fails while an application shuts down. */
+	bool is_stopped = c->state == CONTAINER_STOPPED ||
+			  (c->state == CONTAINER_UNHEALTHY && c->exit == CONTAINER_EXIT_ASKED);
 	struct problem p = problem_container_down;
 
 	for (size_t i = 0; i < c->backends.n; i++) {
@@ -54,8 +57,7 @@ static void report(const struct container *c, const struct containers *known,
 
 		lacks_server |= !containers_has_server(known, c->backends.items[i]);
 		p.no_alert |= c->was_last && b && b->down_since.us != 0; /* backend_down fires */
-		is_awaited |=
-			c->state == CONTAINER_STOPPED && b && b->restart.state == RESTART_WAITING;
+		is_awaited |= is_stopped && b && b->restart.state == RESTART_WAITING;
 	}
 	if (is_awaited && !mono_reached(now, c->deploy_end)) {
 		p.severity = PROBLEM_NOTICE;

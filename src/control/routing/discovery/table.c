@@ -91,6 +91,7 @@ static bool begin_stop(struct containers *known, struct container *c, struct mon
 	if (has_any) {
 		c->state = CONTAINER_STOPPING;
 		c->until = until;
+		c->exit = CONTAINER_EXIT_ASKED;
 	}
 	return has_any;
 }

@@ -33,7 +33,8 @@
  * A service that has lost its last server keeps an empty backend, which raises the alert, until its container is
  * removed. If the engine removes a crashed container by itself (--rm), the row stays until the service is back,
  * another row reports it, or the operator reloads. Unless the container has crashed, its first two minutes out of
- * service may be a deploy: STARTING, or STOPPED while requests wait, is then only a notice.
+ * service may be a deploy. STARTING is then only a notice, and so are STOPPED, and UNHEALTHY after a stop signal,
+ * while requests wait.
  *
  * The functions take the time as an argument, and make no system call. Control thread only. */
 #ifndef CONTROL_ROUTING_DISCOVERY_TABLE_H

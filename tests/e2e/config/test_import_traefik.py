@@ -323,7 +323,6 @@ DIFFERENCES = {
     "one Redis server": TWO | {FIRST + "rateLimit": {"average": 1, "redis": {"endpoints": ["127.0.0.1:9"]}},
                                SECOND + "rateLimit": {"average": 1, "redis": {"endpoints": ["127.0.0.2:9"]}}},
     "expands no variables": {ACME + "email": "${MAIL}", ACME + "tlsChallenge": {}},
-    "reads only that file": {"configFile": "/etc/traefik.yml"},
 }
 
 

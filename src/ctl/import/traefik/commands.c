@@ -4,9 +4,9 @@
 
 #include "ctl/import/traefik/document.h"
 #include "ctl/import/traefik/internal.h"
+#include "ctl/import/traefik/volumes.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -39,50 +39,10 @@ static const char *through_process(struct traefik *t, const char *path)
 		shell_word(t->arena, path));
 }
 
-/* Returns the innermost volume that holds a path of Traefik's container, or NULL. */
-static const struct node *volume_of(const struct traefik *t, const char *path)
-{
-	const struct node *all = node_child(t->root, DOCUMENT_VOLUMES), *best = NULL;
-
-	for (const struct node *n = all ? all->first : NULL; n; n = n->next)
-		if (n->key && text_starts(path, n->key) && strchr("/", path[strlen(n->key)]) &&
-			(!best || strlen(n->key) > strlen(best->key)))
-			best = n;
-	return best;
-}
-
 /* The image's working directory is /. */
 static const char *absolute_in_container(struct traefik *t, const char *path)
 {
-	return path[0] == '/' ? path
-			      : arena_printf(t->arena, "/%s", path + 2 * text_starts(path, "./"));
-}
-
-static bool is_bind_mount(const struct node *volume)
-{
-	return volume->text[0] == '/' || volume->text[0] == '.';
-}
-
-/* Returns the absolute path on this machine of a file in a bind mount. Symbolic links stay, because
- * certbot renews a certificate by changing one. */
-static const char *on_host(struct traefik *t, const struct node *volume, const char *path)
-{
-	const char *source = import_path(t->im, volume->at.file, volume->text);
-	char folder[PATH_MAX], *result, *to;
-
-	if (source[0] == '/' || !getcwd(folder, sizeof(folder)))
-		folder[0] = '\0';
-	to = result = arena_printf(t->arena, "%s/%s%s", folder, source, path + strlen(volume->key));
-	for (const char *from = result; *from;) {
-		if (text_starts(from, "//"))
-			from++;
-		else if (text_starts(from, "/./"))
-			from += strlen("/.");
-		else
-			*to++ = *from++;
-	}
-	*to = '\0';
-	return result;
+	return volume_absolute(t->im, "/", path);
 }
 
 const char *commands_find_file(struct traefik *t, const char *path)
@@ -95,12 +55,12 @@ const char *commands_find_file(struct traefik *t, const char *path)
 
 	if (is_in_container)
 		path = absolute_in_container(t, path);
-	volume = volume_of(t, path);
+	volume = volume_of(t->root, path);
 	if (t->im->no_files || (is_in_container && !volume))
 		return NULL;
-	if (volume && !is_bind_mount(volume))
+	if (volume && !volume_is_bind_mount(volume))
 		return through_process(t, path);
-	here = volume ? on_host(t, volume, path) : path;
+	here = volume ? volume_host_path(t->im, volume, path) : path;
 	if (stat(here, &status) < 0)
 		return errno == EACCES ? through_process(t, path) : NULL;
 	real = status.st_size > 0 && S_ISREG(status.st_mode) ? realpath(here, NULL) : NULL;
@@ -161,8 +121,11 @@ static const char *copy_once(
 static const char *outside_container(
 	struct traefik *t, const char *path, struct traefik_list *copied)
 {
-	const struct node *volume = volume_of(t, path);
-	const char *here = volume && is_bind_mount(volume) ? on_host(t, volume, path) : NULL, *copy;
+	const struct node *volume = volume_of(t->root, path);
+	const char *here = volume && volume_is_bind_mount(volume)
+				   ? volume_host_path(t->im, volume, path)
+				   : NULL,
+		   *copy;
 	struct import_place at = (volume ? volume : node_child(t->root, DOCUMENT_VOLUMES))->at;
 
 	if (!volume && access(path, F_OK) == 0)

@@ -1,6 +1,7 @@
 /* Reads the Traefik service of a Compose file: its flags or variables, ports, labels and volumes. */
 #include "ctl/import/traefik/document.h"
 
+#include "ctl/import/traefik/volumes.h"
 #include "traefik/pairs.h"
 
 #include <ctype.h>
@@ -192,6 +193,19 @@ static const struct node *first_of(const struct node *service, const char *key)
 	return node_child(service, key) ? node_child(service, key)->first : NULL;
 }
 
+/* Adds Compose's configs or secrets as volumes of unknown source. `folder` is their default place. */
+static void read_mounted_files(
+	struct flags *f, const struct node *first, const char *folder, struct node *volumes)
+{
+	for (const struct node *n = first; n; n = n->next) {
+		const char *name = text_of(n, node_child(n, "target") ? "target" : "source");
+
+		name = interpolate(f, n->first ? name : n->text, false);
+		f->source->at = n->at;
+		node_add_scalar(f->source, volumes, volume_absolute(f->im, folder, name), "");
+	}
+}
+
 static void read_volumes(struct flags *f, const struct node *service)
 {
 	struct node *all = add_map(f, DOCUMENT_VOLUMES);
@@ -211,9 +225,37 @@ static void read_volumes(struct flags *f, const struct node *service)
 			continue;
 		while (length > 0 && target[length - 1] == '/')
 			length--;
+		f->source->at = n->at;
 		node_add_scalar(f->source, all,
 			arena_printf(f->source->arena, "%.*s", (int)length, target), source);
 	}
+	if (all) {
+		read_mounted_files(f, first_of(service, "configs"), "/", all);
+		read_mounted_files(f, first_of(service, "secrets"), "/run/secrets", all);
+	}
+}
+
+/* Returns the entry of `environment` that sets a variable, or NULL. */
+static const struct node *find_variable(const struct node *service, const char *name)
+{
+	for (const struct node *n = first_of(service, "environment"); n; n = n->next) {
+		const char *key = n->key ? n->key : n->text;
+
+		if (text_starts(key, name) && strchr("=", key[strlen(name)]))
+			return n;
+	}
+	return NULL;
+}
+
+static const char *variable_or(
+	struct flags *f, const struct node *service, const char *name, const char *unset)
+{
+	const struct node *n = find_variable(service, name);
+	const char *value = unset;
+
+	if (n)
+		split_entry(f, n, "=", &value);
+	return value;
 }
 
 /* Copies what decides how Traefik's container sees names and files. */
@@ -259,8 +301,8 @@ static bool runs_traefik(struct flags *f, const struct node *service)
 	       strchr(":@", name[strlen("traefik")]);
 }
 
-struct node *document_from_compose(
-	struct import *im, struct node_source *s, const struct node *services)
+struct node *document_from_compose(struct import *im, struct node_source *s,
+	const struct node *services, const struct node **ret_service)
 {
 	struct flags f = {im, s, node_add(s, NULL, NULL, NODE_MAP)};
 	const struct node *service = services->first;
@@ -278,11 +320,7 @@ struct node *document_from_compose(
 				"services.%s: left out, because only the first Traefik service is "
 				"imported; import it from a separate Compose file",
 				other->key);
-	if (node_child(service, "command"))
-		read_command(&f, node_child(service, "command"));
-	/* Traefik uses only one source of static configuration. */
-	if (!f.root->first && node_child(service, "environment"))
-		read_environment(&f, node_child(service, "environment"));
+	*ret_service = service;
 	if (node_child(service, "ports") && strcmp(text_of(service, "network_mode"), "host") != 0)
 		read_ports(&f, node_child(service, "ports"));
 	read_labels(&f, service);
@@ -294,4 +332,31 @@ struct node *document_from_compose(
 			mark->is_taken = true;
 	}
 	return s->error ? NULL : f.root;
+}
+
+struct node *compose_settings(struct import *im, const struct node *service, const char *key)
+{
+	struct node_source s = {.arena = im->arena, .at = service->at};
+	struct flags f = {im, &s, node_add(&s, NULL, NULL, NODE_MAP)};
+	const struct node *from = node_child(service, key);
+
+	if (from && text_eq(key, "command"))
+		read_command(&f, from);
+	else if (from)
+		read_environment(&f, from);
+	if (s.error)
+		import_report(im, IMPORT_ERROR, s.error_at, "%s", s.error);
+	return f.root;
+}
+
+void compose_config_folders(
+	struct import *im, const struct node *service, const char *ret[COMPOSE_FOLDERS])
+{
+	struct node_source s = {.arena = im->arena, .at = service->at};
+	struct flags f = {im, &s, NULL};
+
+	ret[0] = "/etc/traefik";
+	ret[1] = variable_or(&f, service, "XDG_CONFIG_HOME", "/");
+	ret[2] = arena_printf(im->arena, "%s/.config", variable_or(&f, service, "HOME", "/root"));
+	ret[3] = interpolate(&f, text_of(service, "working_dir"), false);
 }

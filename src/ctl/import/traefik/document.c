@@ -1,5 +1,6 @@
 #include "ctl/import/traefik/document.h"
 
+#include "ctl/import/traefik/static_source.h"
 #include "traefik/pairs.h"
 
 #include <ctype.h>
@@ -134,7 +135,8 @@ static unsigned no_break_line(const char *text)
 	return 0;
 }
 
-static struct node *parse(struct import *im, const struct import_file *f)
+static struct node *parse(
+	struct import *im, const struct import_file *f, const struct node **ret_service)
 {
 	struct node_source s = {.arena = im->arena, .at = {f->name, 1}}, retry = s;
 	const char *text = expand_env(im, f);
@@ -150,7 +152,7 @@ static struct node *parse(struct import *im, const struct import_file *f)
 		root = node_parse_yaml(&retry, without_tabs(im->arena, text));
 	if (node_child(root, "services")) {
 		s.error = NULL;
-		root = document_from_compose(im, &s, node_child(root, "services"));
+		root = document_from_compose(im, &s, node_child(root, "services"), ret_service);
 	}
 	if (!root)
 		import_report(
@@ -185,14 +187,6 @@ static bool is_same(const struct node *a, const struct node *b)
 	return true;
 }
 
-/* Returns the first part of the static configuration that decides on traffic, or NULL. */
-static const struct node *static_part(const struct node *root)
-{
-	const struct node *entrypoints = node_find(root, "entryPoints");
-
-	return entrypoints ? entrypoints : node_find(root, "providers");
-}
-
 /* Merges the first two levels, such as http.routers. Of two definitions, the first wins. */
 static void merge(struct import *im, struct node *into, const struct node *from, int depth)
 {
@@ -216,24 +210,30 @@ static void merge(struct import *im, struct node *into, const struct node *from,
 	}
 }
 
+struct document document_parse(struct import *im, const struct import_file *file)
+{
+	struct document d = {.file = *file};
+
+	d.root = parse(im, file, &d.service);
+	if (!d.root)
+		d.root = arena_alloc(im->arena, sizeof(*d.root));
+	drop_nulls(d.root);
+	return d;
+}
+
 struct node *document_read(struct import *im, const struct import_file *files, size_t n)
 {
-	struct node *all = arena_alloc(im->arena, sizeof(*all));
+	struct document *documents = arena_array(im->arena, n + 1, sizeof(*documents));
+	struct node_source s = {.arena = im->arena, .at = {files[0].name, 0}};
+	struct node *all = node_add(&s, NULL, NULL, NODE_MAP);
 
-	all->at = (struct import_place){files[0].name, 0};
-	for (size_t i = 0; i < n; i++) {
-		struct node *root = parse(im, &files[i]);
-
-		if (!root)
-			continue;
-		drop_nulls(root);
-		if (static_part(root) && static_part(all))
-			import_report(im, IMPORT_DIFFERS, static_part(root)->at,
-				"%s: merged with %s, but Traefik reads only one static "
-				"configuration, and "
-				"prefers a file to flags",
-				static_part(root)->key, static_part(all)->at.file);
-		merge(im, all, root, 0);
-	}
+	for (size_t i = 0; i < n; i++)
+		documents[i] = document_parse(im, &files[i]);
+	if (im->counts[IMPORT_ERROR])
+		return NULL;
+	if (!static_source_choose(im, documents, &n))
+		node_add(&s, all, DOCUMENT_UNCERTAIN, NODE_SCALAR)->is_taken = true;
+	for (size_t i = 0; i < n; i++)
+		merge(im, all, documents[i].root, 0);
 	return im->counts[IMPORT_ERROR] ? NULL : all;
 }

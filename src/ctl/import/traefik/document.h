@@ -13,12 +13,35 @@
 #define DOCUMENT_EXTRA_HOSTS "extra hosts"
 #define DOCUMENT_TOKEN_FILE "token file"
 
+/* Its presence means that Traefik may use another static configuration than the imported one. */
+#define DOCUMENT_UNCERTAIN "uncertain source"
+
+struct document {
+	struct import_file file;
+	struct node *root;	    /* empty after an error */
+	const struct node *service; /* Traefik's, in a Compose file; otherwise NULL */
+};
+
+/* Parses one file, and reports its errors. */
+struct document document_parse(struct import *im, const struct import_file *file);
+
 /* Returns the merged files, or NULL after reporting an error. */
 struct node *document_read(struct import *im, const struct import_file *files, size_t n);
 
-/* Converts the flags and TRAEFIK_ variables of the Traefik service in a Compose file to a static
- * configuration, and copies its labels. Returns NULL with s->error. */
-struct node *document_from_compose(
-	struct import *im, struct node_source *s, const struct node *services);
+/* Finds the Traefik service in a Compose file, and returns a tree with its labels, ports and
+ * surroundings. Returns NULL with s->error. */
+struct node *document_from_compose(struct import *im, struct node_source *s,
+	const struct node *services, const struct node **ret_service);
+
+/* Converts the flags or the TRAEFIK_ variables of that service to a static configuration. `key` is
+ * "command" or "environment". */
+struct node *compose_settings(struct import *im, const struct node *service, const char *key);
+
+enum { COMPOSE_FOLDERS = 4 };
+
+/* Lists the container's folders in which Traefik looks for its static file, in Traefik's order. The
+ * last one is the working directory. */
+void compose_config_folders(
+	struct import *im, const struct node *service, const char *ret[COMPOSE_FOLDERS]);
 
 #endif

@@ -1,6 +1,7 @@
 /* Translates logs, providers and the other global settings of the static configuration. */
 #include "config-build.h"
 
+#include "ctl/import/traefik/document.h"
 #include "ctl/import/traefik/internal.h"
 #include "net/addr.h"
 #include "traefik/default_rule.h"
@@ -12,6 +13,8 @@ static const struct {
 } left_out[] = {
 	{"global.checkNewVersion", IMPORT_UNNECESSARY, "aegislb never checks for versions"},
 	{"global.sendAnonymousUsage", IMPORT_UNNECESSARY, "aegislb sends no statistics"},
+	{"configFile", IMPORT_UNNECESSARY,
+		"Traefik uses it only as a flag that names an existing file"},
 	{"pilot", IMPORT_UNNECESSARY, "Traefik Pilot has been shut down"},
 	{"experimental", IMPORT_UNNECESSARY,
 		"there are no plugins; routers that use one are closed"},
@@ -171,6 +174,13 @@ static void read_docker(struct traefik *t, struct node *node)
 	t->has_docker_socket = !endpoint[0] || text_ends(endpoint, "/run/docker.sock");
 	section_copy_string(&s, "network", docker, "network");
 	is_exposed = traefik_flag(&s.o, "exposedbydefault", true);
+	if (is_exposed && node_child(t->root, DOCUMENT_UNCERTAIN)) {
+		is_exposed = false;
+		import_report(t->im, IMPORT_DIFFERS, node->at,
+			"providers.docker: Traefik may use another static configuration, so only "
+			"containers with traefik.enable=true are published; to publish all, set "
+			"discovery.docker.exposed_by_default = true");
+	}
 	if (is_exposed)
 		conf_bool(docker, "exposed_by_default", true);
 	rule = traefik_string(&s.o, "defaultrule");
@@ -267,26 +277,10 @@ static void read_providers(struct traefik *t)
 			"providers.file: add the dynamic files to the command line");
 }
 
-static void read_config_file(struct traefik *t)
-{
-	struct node *n = node_find(t->root, "configFile");
-	const struct node *entrypoints = node_find(t->root, "entryPoints");
-
-	if (!n)
-		return;
-	n->is_taken = true;
-	if (entrypoints && entrypoints->at.file != n->at.file)
-		import_translated(t->im, n->at);
-	else
-		import_report(t->im, IMPORT_DIFFERS, n->at,
-			"configFile: Traefik reads only that file; add it to the command line");
-}
-
 void static_read(struct traefik *t)
 {
 	skip_left_out(t);
 	report_crowdsec(t);
-	read_config_file(t);
 	read_logs(t);
 	read_status(t);
 	read_providers(t);

@@ -116,12 +116,13 @@ STRICT_INSTALL = """install() {
 }"""
 
 
-def run_commands(folder, report):
+def run_commands(folder, report, variable="CF_DNS_API_TOKEN"):
     """Runs the report's commands with stand-ins for Traefik, usermod, the package's user and /etc/aegislb."""
     script = "\n".join(commands(report)).replace("/etc/aegislb", str(folder)).replace("-o aegislb", "")
-    with subprocess.Popen([shutil.which("cat")], stdin=subprocess.PIPE, env={"CF_DNS_API_TOKEN": "a=b"}) as traefik:
+    with subprocess.Popen([shutil.which("cat")], stdin=subprocess.PIPE, env={variable: "a=b"}) as traefik:
         stand_ins = f'pidof() {{ echo {traefik.pid}; }}; usermod() {{ echo "$@"; }}; {STRICT_INSTALL}'
-        return subprocess.check_output(["sh", "-ec", f"{stand_ins}\n{script}"], cwd="/", text=True)
+        return subprocess.check_output(["sh", "-ec", f"{stand_ins}\n{script}"], cwd="/", text=True,
+                                       stderr=subprocess.STDOUT)
 
 
 def test_commands_provide_the_token_the_certificates_and_the_group(tmp_path):
@@ -138,6 +139,26 @@ def test_commands_provide_the_token_the_certificates_and_the_group(tmp_path):
     for name, content in {"acme.json": "{}", "cloudflare.token": "a=b\n"}.items():
         assert (tmp_path / name).read_text() == content
         assert (tmp_path / name).stat().st_mode & 0o777 == 0o600
+
+
+@pytest.mark.parametrize("environment, has_token", [
+    (["CF_API_EMAIL=ops@example.org", "CF_API_KEY=s3cret"], False), (["CF_API_KEY", "CF_DNS_API_TOKEN="], False),
+    ({"CLOUDFLARE_API_KEY_FILE": "/run/secrets/key"}, False), ({"CF_API_KEY": "${KEY}", "CF_DNS_API_TOKEN": ""}, False),
+    (["CF_API_EMAIL=ops@example.org", "CF_DNS_API_TOKEN=s3cret"], True),
+    (["CF_API_KEY=s3cret", "CLOUDFLARE_DNS_API_TOKEN=${SET_IN_DOT_ENV}"], True),
+    ({"CF_API_KEY": "s3cret", "CF_DNS_API_TOKEN": None}, True),
+    (["CF_API_KEY=s3cret", "CF_DNS_API_TOKEN_FILE=/run/secrets/cf"], True)])
+def test_global_api_key_needs_a_new_token(tmp_path, environment, has_token):
+    result = imported(tmp_path, traefik=ACME, compose=compose(environment=environment))
+    assert result.returncode == (not has_token) and "s3cret" not in result.stdout + result.stderr
+    assert bool(re.search("differs: .*create a Cloudflare API token", result.stderr)) != has_token
+    assert ("cat >/etc/aegislb/cloudflare.token" in result.stderr) == ("put the value" in result.stderr) == has_token
+
+
+def test_commands_say_when_traefik_has_no_token(tmp_path):
+    """The importer cannot see the variables of an env_file or a systemd unit."""
+    output = run_commands(tmp_path, imported(tmp_path, traefik=ACME).stderr, "CF_API_KEY")
+    assert "create a Cloudflare API token" in output and not (tmp_path / "cloudflare.token").exists()
 
 
 @pytest.mark.parametrize("volume", [{"type": "volume", "source": "certs", "target": "/data"}, "~/le:/data",

@@ -97,6 +97,8 @@ static void copy_token(struct traefik *t, const char *to)
 				  "'s/^(CF|CLOUDFLARE)_DNS_API_TOKEN=//p' | head -n 1)");
 	import_add_command(t->im, arena_printf(t->arena, "[ \"$token\" ] && echo \"$token\" | %s",
 					  write_private(t, to)));
+	import_add_command(
+		t->im, "[ \"$token\" ] || echo 'Found no CF_DNS_API_TOKEN; " CREATE_TOKEN "' >&2");
 }
 
 /* Returns the name of a file's copy. `copied` lists the sources that already have a command. */
@@ -167,7 +169,7 @@ void commands_write(struct traefik *t)
 	const struct conf *token = conf_find(conf_find(acme, "dns"), "token_file");
 	const struct conf *docker = conf_find(conf_find(t->im->conf, "discovery"), "docker");
 
-	if (token)
+	if (token && !node_child(t->root, DOCUMENT_GLOBAL_KEY))
 		copy_token(t, token->text);
 	if (acme && t->acme_file) {
 		conf_comment(conf_string(acme, "import", ACME_COPY),

@@ -258,11 +258,47 @@ static const char *variable_or(
 	return value;
 }
 
+/* Returns the entry that sets CF_NAME or CLOUDFLARE_NAME, unless it is written as empty. */
+static const struct node *cloudflare_variable(
+	struct flags *f, const struct node *service, const char *name)
+{
+	static const char *const prefixes[] = {"CF_", "CLOUDFLARE_"};
+
+	for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+		const char *full = arena_printf(f->source->arena, "%s%s", prefixes[i], name);
+		const struct node *n = find_variable(service, full);
+
+		if (n && (n->key ? n->type == NODE_NULL || n->text[0]
+				 : !text_eq(n->text + strlen(full), "=")))
+			return n;
+	}
+	return NULL;
+}
+
+/* Records where Traefik's Cloudflare token is, or that it has the account's global key instead. */
+static void read_cloudflare(struct flags *f, const struct node *service)
+{
+	const struct node *file = cloudflare_variable(f, service, "DNS_API_TOKEN_FILE");
+	const char *path = "";
+	struct node *mark = NULL;
+
+	if (file)
+		split_entry(f, file, "=", &path);
+	if (path[0])
+		mark = node_add_scalar(f->source, f->root, DOCUMENT_TOKEN_FILE, path);
+	else if (!file && !cloudflare_variable(f, service, "DNS_API_TOKEN") &&
+		 (cloudflare_variable(f, service, "API_KEY") ||
+			 cloudflare_variable(f, service, "API_KEY_FILE")))
+		mark = node_add_scalar(f->source, f->root, DOCUMENT_GLOBAL_KEY, "");
+	if (mark)
+		mark->is_taken = true;
+}
+
 /* Copies what decides how Traefik's container sees names and files. */
 static void read_surroundings(
 	struct flags *f, const struct node *services, const struct node *service)
 {
-	struct node *names = add_map(f, DOCUMENT_SERVICES), *file;
+	struct node *names = add_map(f, DOCUMENT_SERVICES);
 	struct node *hosts = add_map(f, DOCUMENT_EXTRA_HOSTS);
 	const char *key, *value;
 
@@ -274,19 +310,7 @@ static void read_surroundings(
 		key = split_entry(f, n, ":=", &value);
 		node_add_scalar(f->source, hosts, key, value);
 	}
-	for (const struct node *n = first_of(service, "environment"); n; n = n->next) {
-		key = n->key ? n->key : n->text;
-		if (!text_starts(key, "CF_DNS_API_TOKEN_FILE") &&
-			!text_starts(key, "CLOUDFLARE_DNS_API_TOKEN_FILE"))
-			continue;
-		split_entry(f, n, "=", &value);
-		file = value[0] ? node_add_scalar(f->source, f->root, DOCUMENT_TOKEN_FILE, value)
-				: NULL;
-		if (file) {
-			file->is_taken = true;
-			break;
-		}
-	}
+	read_cloudflare(f, service);
 	read_volumes(f, service);
 }
 

@@ -13,6 +13,8 @@
 #define DOCUMENT_EXTRA_HOSTS "extra hosts"
 #define DOCUMENT_TOKEN_FILE "token file"
 
+/* Its presence means that Compose gives Traefik Cloudflare's Global API Key, and no token. */
+#define DOCUMENT_GLOBAL_KEY "global key"
 /* Its presence means that Traefik may use another static configuration than the imported one. */
 #define DOCUMENT_UNCERTAIN "uncertain source"
 

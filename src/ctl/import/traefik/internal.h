@@ -10,6 +10,10 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
+#define TOKEN_FILE "/etc/aegislb/cloudflare.token"
+#define CREATE_TOKEN                                                                               \
+	"create a Cloudflare API token with Zone:Read and DNS:Edit, and put it in " TOKEN_FILE
+
 struct entrypoint {
 	const char *name, *bind;
 	struct import_place at;

@@ -1,8 +1,9 @@
 /* Translates certificate resolvers to the ACME settings. aegislb has one account, so the first
  * resolver that is in use stands for all. */
+#include "ctl/import/traefik/document.h"
 #include "ctl/import/traefik/internal.h"
 
-static void read_dns(struct section *s, struct conf *acme)
+static void read_dns(const struct traefik *t, struct section *s, struct conf *acme)
 {
 	const char *provider = traefik_string(&s->o, "acme.dnschallenge.provider");
 	int64_t delay = traefik_ms(&s->o, "acme.dnschallenge.propagation.delaybeforechecks",
@@ -11,9 +12,13 @@ static void read_dns(struct section *s, struct conf *acme)
 
 	if (strcmp(provider, "cloudflare") == 0) {
 		conf_string(dns, "provider", "cloudflare");
-		conf_string(dns, "token_file", "/etc/aegislb/cloudflare.token");
-		traefik_note(&s->o, "acme.dnschallenge.provider",
-			"put the value of CF_DNS_API_TOKEN in /etc/aegislb/cloudflare.token");
+		conf_string(dns, "token_file", TOKEN_FILE);
+		if (node_child(t->root, DOCUMENT_GLOBAL_KEY))
+			traefik_differs(&s->o, "acme.dnschallenge.provider",
+				"the Global API Key in CF_API_KEY is not supported; " CREATE_TOKEN);
+		else
+			traefik_note(&s->o, "acme.dnschallenge.provider",
+				"put the value of CF_DNS_API_TOKEN in " TOKEN_FILE);
 	} else if (strcmp(provider, "exec") == 0) {
 		conf_string(dns, "provider", "exec");
 		conf_string(dns, "program", "/etc/aegislb/dns-hook");
@@ -44,7 +49,7 @@ static void read_dns(struct section *s, struct conf *acme)
 			"the resolvers are checked only if no authoritative server responds");
 }
 
-static void read_challenge(struct section *s, struct conf *acme)
+static void read_challenge(const struct traefik *t, struct section *s, struct conf *acme)
 {
 	bool dns = traefik_section(&s->o, "acme.dnschallenge");
 	bool alpn = traefik_section(&s->o, "acme.tlschallenge");
@@ -53,7 +58,7 @@ static void read_challenge(struct section *s, struct conf *acme)
 	traefik_note(&s->o, "acme.httpchallenge", NULL); /* every HTTP listener responds */
 	traefik_note(&s->o, "acme.tlschallenge", NULL);
 	if (dns)
-		read_dns(s, acme);
+		read_dns(t, s, acme);
 	else if (alpn)
 		conf_string(acme, "challenge", "tls-alpn-01");
 	else if (!http)
@@ -136,7 +141,7 @@ static void read_resolver(struct traefik *t, struct node *node, bool is_needed)
 	}
 	section_open(t->im, "certificatesResolvers", node, &s);
 	read_account(&s, acme);
-	read_challenge(&s, acme);
+	read_challenge(t, &s, acme);
 	file = read_storage(t, &s);
 	if (t->acme && !conf_equal(t->acme, acme))
 		traefik_fail(&s.o, "acme", "there is only one set of ACME settings");

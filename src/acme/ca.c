@@ -5,12 +5,14 @@
 #include "base/redact.h"
 #include "wording/acme_errors.h"
 
+#include <openssl/rand.h>
 #include <string.h>
 
 enum {
 	NONCE_ATTEMPTS = 40,
 	READ_RETRIES = 4,
-	READ_RETRY_AFTER_MAX = 60, /* the daemon does a longer wait */
+	RETRY_AFTER_MAX = 60, /* the daemon does a longer wait */
+	LIMIT_RETRIES = 4,
 	LAG_RETRIES = 5,
 	LAG_FIRST_MS = 250,
 	POLL_FIRST_MS = 100,
@@ -60,9 +62,36 @@ static bool send_request(struct ca *ca, const char *method, const char *url, con
 	return check_status(ca, url, response);
 }
 
+/* Pauses if the last request met a rate limit that may end soon. Returns whether to repeat it.
+ *
+ * A CA's front end refuses a burst with a bare 429, whereas a quota comes as a problem document or
+ * with a Retry-After. Until there is an order to lose, waiting for a quota is left to the daemon. */
+static bool await_rate_limit(struct ca *ca, unsigned *retries)
+{
+	const struct failure *f = &ca->ch->failure;
+	unsigned allowed = LIMIT_RETRIES, step_ms = 1000U << *retries, ms;
+	uint32_t random = 0;
+
+	if (!ca->has_order && (f->retry_after || *f->problem))
+		allowed = f->retry_after ? 0 : 1;
+	if (f->kind != FAILURE_RATE_LIMITED || *retries >= allowed ||
+		f->retry_after > RETRY_AFTER_MAX)
+		return false;
+	++*retries;
+	/* The random part keeps orders that were refused together from returning together. */
+	(void)RAND_bytes((unsigned char *)&random, sizeof(random));
+	ms = (f->retry_after ? 1000 * f->retry_after : step_ms / 2) + random % step_ms;
+	return channel_has_time(ca->ch, ms / 1000 + 1) && channel_sleep(ca->ch, ms);
+}
+
 bool ca_get(struct ca *ca, const char *url, struct http_response *response)
 {
-	return send_request(ca, "GET", url, NULL, response);
+	unsigned limits = 0;
+
+	while (!send_request(ca, "GET", url, NULL, response))
+		if (!await_rate_limit(ca, &limits))
+			return false;
+	return true;
 }
 
 bool ca_open(struct ca *ca)
@@ -123,14 +152,17 @@ static bool may_be_lagging(const struct ca *ca, const struct http_response *resp
 
 bool ca_post(struct ca *ca, const char *url, const json_t *payload, struct http_response *response)
 {
-	unsigned nonces = 0, lags = 0;
+	unsigned nonces = 0, lags = 0, limits = 0;
 
 	while (!post_once(ca, url, payload, response)) {
 		if (strcmp(ca->ch->failure.problem, "badNonce") == 0) {
 			if (++nonces == NONCE_ATTEMPTS)
 				return false;
-		} else if (!may_be_lagging(ca, response) || lags == LAG_RETRIES ||
-			   !channel_sleep(ca->ch, (uint64_t)LAG_FIRST_MS << lags++)) {
+		} else if (may_be_lagging(ca, response)) {
+			if (lags == LAG_RETRIES ||
+				!channel_sleep(ca->ch, (uint64_t)LAG_FIRST_MS << lags++))
+				return false;
+		} else if (!await_rate_limit(ca, &limits)) {
 			return false;
 		}
 	}
@@ -143,11 +175,9 @@ bool ca_read(struct ca *ca, const char *url, struct http_response *response)
 
 	for (unsigned retries = 0; !ca_post(ca, url, NULL, response); retries++) {
 		unsigned seconds = f->retry_after ? f->retry_after : 1U << retries;
-		bool temporary = f->kind == FAILURE_NETWORK ||
-				 (f->kind == FAILURE_RATE_LIMITED && f->retry_after);
 
-		if (!temporary || retries == READ_RETRIES || seconds > READ_RETRY_AFTER_MAX ||
-			!channel_has_time(ca->ch, seconds) ||
+		if (f->kind != FAILURE_NETWORK || retries == READ_RETRIES ||
+			seconds > RETRY_AFTER_MAX || !channel_has_time(ca->ch, seconds) ||
 			!channel_sleep(ca->ch, seconds * 1000ULL))
 			return false;
 	}

@@ -133,6 +133,7 @@ json_t *order_certificate(struct ca *ca, struct records *records)
 		return NULL;
 	}
 	url = text_format("%s", order.location);
+	ca->has_order = true;
 	if (records)
 		records_begin(records, ca->account);
 	if (!authorize(ca, json_object_get(order.json, "authorizations"), records))

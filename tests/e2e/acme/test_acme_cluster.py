@@ -513,7 +513,7 @@ def test_stored_outage_does_not_lengthen_the_delay_after_a_refusal(labs):
     node.wrap_helper("""read -r job; echo '{"event":"error","kind":"validation","message":"wrong token"}'""")
     node.start()
     wait_until(lambda: node.orders()[0]["last_error"] == "wrong token", 60, "the refusal")
-    assert seconds(node.orders()[0]["next_renewal"]) <= time.time() + 60
+    assert seconds(node.orders()[0]["next_renewal"]) <= time.time() + 90  # a minute and the jitter
 
 
 @pytest.mark.parametrize("ending", ["""echo '{"event":"error","kind":"network","message":"reset"}'""", "exit 1"],

@@ -306,6 +306,44 @@ def test_rate_limit_is_reported(bench, form):
     assert (error["problem"], error["step"]) == ("rateLimited", "order") and 7000 < error["retry_after"] <= 7200
 
 
+BURST = 429, {}, b"<html>Too Many Requests</html>"
+
+
+def refusing(bench, refusals):
+    """Returns a directory URL, and the list of refused requests. `refusals` has the responses for each kind of path."""
+    refused = []
+
+    def change(path, forward):
+        if not refusals.get(kind := path.split("/")[1]):
+            return forward()
+        refused.append((kind, time.monotonic()))
+        return refusals[kind].pop()
+    return bench.intercept(change), refused
+
+
+@pytest.mark.parametrize("kinds, refusal", [
+    (["dir", "nonce-plz", "sign-me-up"], BURST), (["order-plz", "authZ", "chalZ"], BURST),
+    (["my-order", "finalize-order", "certZ"], BURST), (["order-plz", "certZ"], problem(429, "rateLimited")),
+    (["finalize-order"], problem(429, "rateLimited", {"Retry-After": 1})),
+], ids=["account", "validation", "issuance", "problem", "retry-after"])
+def test_order_survives_a_429_at_each_step(bench, kinds, refusal):
+    directory, refused = refusing(bench, {kind: [refusal] for kind in kinds})
+    issued = bench.ca.issued()
+    bench.verify(bench.order(directory=directory))
+    assert [kind for kind, _ in refused] == kinds and bench.ca.issued() == issued + 1
+
+
+@pytest.mark.parametrize("kind, refusal, requests", [
+    ("order-plz", problem(429, "rateLimited"), 2), ("order-plz", problem(429, "rateLimited", {"Retry-After": 30}), 1),
+    ("finalize-order", problem(429, "rateLimited", {"Retry-After": 3600}), 1),
+    pytest.param("dir", BURST, 5, marks=pytest.mark.long)])
+def test_lasting_rate_limit_gets_few_requests(bench, kind, refusal, requests):
+    directory, refused = refusing(bench, {kind: [refusal] * 100})
+    error = bench.order(directory=directory).error("rate_limited", "429")
+    assert len(refused) == requests and error.get("retry_after") == refusal[1].get("Retry-After")
+    assert all(later - earlier > 0.45 for (_, earlier), (_, later) in zip(refused, refused[1:], strict=False))
+
+
 def test_lost_responses_do_not_lose_the_certificate(bench):
     lost = set()
 

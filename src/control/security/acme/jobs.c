@@ -157,7 +157,7 @@ static void fail(struct job *job, const char *kind, const char *message, int64_t
 			event_log_add(job->acme->deps.event_log, "ordering %s failed: %s",
 				job->name, text);
 		schedule_fail(&e->schedule, acme_now_ms(), may_have_issued(job) ? "ca" : kind, text,
-			retry_after);
+			retry_after, randombytes_random());
 		log_time((uint64_t)schedule_next_order(&e->schedule, entry_validity(e)) * 1000000,
 			when);
 		log_warning("acme", "%s: the order failed: %s; next attempt at %s", job->name, text,

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { MINUTE = 60, HOUR = 60 * MINUTE, HOLD_MAX = 7 * 24 * HOUR };
+enum { MINUTE = 60, HOUR = 60 * MINUTE, HOLD_MAX = 7 * 24 * HOUR, JITTER = 30 };
 
 struct backoff {
 	int64_t first, factor, max;
@@ -84,7 +84,7 @@ void schedule_start(struct schedule *s, int64_t now_ms)
 }
 
 void schedule_fail(struct schedule *s, int64_t now_ms, const char *kind, const char *message,
-	int64_t retry_after)
+	int64_t retry_after, uint32_t random)
 {
 	bool is_refusal = strcmp(kind, "validation") == 0 || strcmp(kind, "ca") == 0 ||
 			  (strcmp(kind, "rate_limited") == 0 && retry_after <= 0);
@@ -92,7 +92,7 @@ void schedule_fail(struct schedule *s, int64_t now_ms, const char *kind, const c
 
 	s->is_running = false;
 	if (is_refusal)
-		s->retry_at = now + delay(&after_refusal, costly_attempts(s));
+		s->retry_at = now + delay(&after_refusal, costly_attempts(s)) + random % JITTER;
 	else
 		s->retry_at = now + delay(&after_fault, ++s->faults);
 	set_error(s, now, message);

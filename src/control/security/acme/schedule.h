@@ -40,9 +40,10 @@ int64_t schedule_next_order(const struct schedule *s, struct schedule_validity v
  * that has no result counts as failed. */
 void schedule_start(struct schedule *s, int64_t now_ms);
 
-/* Records the failure of an attempt. `kind` and `retry_after` come from aegislb-acme. */
+/* Records the failure of an attempt. `kind` and `retry_after` come from aegislb-acme. `random`
+ * spreads the retries of orders that the CA refused together. */
 void schedule_fail(struct schedule *s, int64_t now_ms, const char *kind, const char *message,
-	int64_t retry_after);
+	int64_t retry_after, uint32_t random);
 
 /* Stops all orders for `seconds`, as the CA asked. */
 void schedule_hold(struct schedule *s, int64_t now_ms, int64_t seconds);

@@ -20,7 +20,7 @@ static unsigned attempts_per_hour(const char *kind)
 		now = schedule_next_order(&s, (struct schedule_validity){0})) {
 		schedule_start(&s, now * 1000);
 		if (kind)
-			schedule_fail(&s, now * 1000, kind, "why", 0);
+			schedule_fail(&s, now * 1000, kind, "why", 0, 0);
 	}
 	return s.attempts;
 }
@@ -78,7 +78,7 @@ static void fail_unheard(struct schedule *a, struct schedule *b)
 	*a = (struct schedule){0};
 	schedule_start(a, t0 * 1000);
 	*b = *a;
-	schedule_fail(a, t0 * 1000 + 100, "network", "bad token", 0);
+	schedule_fail(a, t0 * 1000 + 100, "network", "bad token", 0, 0);
 }
 
 static void expect_failure_and_window(const struct schedule *s)
@@ -132,7 +132,7 @@ Test(schedule, backoff_stays_within_rate_limits)
 static int64_t delay_after(struct schedule *s, const char *kind)
 {
 	schedule_start(s, t0 * 1000);
-	schedule_fail(s, t0 * 1000, kind, "why", 0);
+	schedule_fail(s, t0 * 1000, kind, "why", 0, 0);
 	return schedule_next_order(s, (struct schedule_validity){0}) - t0;
 }
 
@@ -145,6 +145,17 @@ Test(schedule, outage_neither_lengthens_nor_resets_the_delay_after_a_refusal)
 	cr_expect_eq(delay_after(&s, "validation"), 60);
 	cr_expect_eq(delay_after(&s, "network"), HOUR / 2);
 	cr_expect_eq(delay_after(&s, "validation"), 240);
+}
+
+Test(schedule, orders_that_were_refused_together_return_at_different_times)
+{
+	struct schedule a = {0}, b = {0};
+
+	schedule_fail(&a, t0 * 1000, "rate_limited", "why", 0, 7);
+	schedule_fail(&b, t0 * 1000, "rate_limited", "why", 0, UINT32_MAX);
+	cr_expect_neq(a.retry_at, b.retry_at);
+	cr_expect(a.retry_at >= t0 + 60 && b.retry_at >= t0 + 60);
+	cr_expect(a.retry_at < t0 + 90 && b.retry_at < t0 + 90);
 }
 
 Test(schedule, orders_that_are_always_interrupted_need_attention)
@@ -165,11 +176,11 @@ Test(schedule, forced_renewal_skips_the_backoff_but_not_retry_after)
 	struct schedule s = {0};
 
 	schedule_start(&s, t0 * 1000);
-	schedule_fail(&s, t0 * 1000, "validation", "why", 0);
+	schedule_fail(&s, t0 * 1000, "validation", "why", 0, 0);
 	schedule_force(&s, t0 * 1000);
 	cr_expect_eq(schedule_next_order(&s, valid_for(90)), 0);
 	schedule_start(&s, t0 * 1000);
-	schedule_fail(&s, t0 * 1000, "rate_limited", "why", DAY);
+	schedule_fail(&s, t0 * 1000, "rate_limited", "why", DAY, 0);
 	schedule_force(&s, t0 * 1000);
 	cr_expect_gt(schedule_next_order(&s, valid_for(90)), t0 + DAY);
 }
@@ -187,7 +198,7 @@ Test(schedule, failure_needs_attention_sooner_near_expiry)
 	struct schedule s = {0};
 
 	cr_expect_not(schedule_needs_attention(&s, valid_for(90), t0));
-	schedule_fail(&s, (t0 + 60 * DAY) * 1000, "network", "why", 0);
+	schedule_fail(&s, (t0 + 60 * DAY) * 1000, "network", "why", 0, 0);
 	cr_expect_not(schedule_needs_attention(&s, valid_for(90), t0 + 60 * DAY + HOUR - 1));
 	cr_expect(schedule_needs_attention(&s, valid_for(90), t0 + 60 * DAY + HOUR));
 	cr_expect(schedule_needs_attention(&s, valid_for(60), t0 + 60 * DAY));

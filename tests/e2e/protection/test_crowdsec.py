@@ -165,6 +165,27 @@ def test_only_local_ban_decisions_become_bans(lab):
 
 
 @needs_crowdsec
+def test_newer_decision_does_not_hide_a_longer_one(lab):
+    crowdsec = start_both(lab)
+    a, b, c, d = (f"203.0.113.{i}" for i in range(1, 5))
+    (crowdsec.folder / "old.csv").write_text(f"value,duration\n{a},4h\n{b},4h\n")
+    (crowdsec.folder / "new.csv").write_text(f"value,duration\n{a},1ms\n{VISITOR},1ms\n{SCANNER},4h\n")
+    crowdsec.shell(f"cscli decisions import -i old.csv; cscli decisions add --ip {c}; cscli decisions add --ip {d}")
+    assert crowdsec.synced() == {f"{address}/32" for address in (a, b, c, d)}
+    crowdsec.shell(f"""cscli decisions import -i new.csv
+                       cscli decisions add --ip {c} --duration 24h
+                       cscli decisions add --ip {c} --duration 10m
+                       cscli decisions add --ip {d} --duration 10m""")
+    assert crowdsec.synced() == {f"{address}/32" for address in (a, b, c, d, SCANNER)}
+    assert crowdsec.bans()[f"{c}/32"]["left_s"] > 23 * 3600
+
+    newest = next(entry["id"] for alert in crowdsec.alerts() for entry in alert["decisions"] if entry["value"] == d)
+    crowdsec.shell(f"cscli decisions delete --id {newest}; cscli decisions delete --ip {a}")
+    crowdsec.shell(f"cscli decisions delete --ip {c}")
+    assert crowdsec.synced() == {f"{address}/32" for address in (b, d, SCANNER)}
+
+
+@needs_crowdsec
 def test_forwarded_request_counts_once(towns, authority, tmp_path):
     with forward_labs(towns, authority) as make:
         pair = make().start()
@@ -187,7 +208,8 @@ def decide(feed, *decisions):
     """Each decision is an address, or the members that differ from the usual ones."""
     usual = dict(type="ban", scope="Ip", origin="crowdsec", duration="3h59m58.25s", scenario="scan", simulated=False)
     (feed.folder / "decisions").write_text(json.dumps([
-        {"decisions": [usual | {"id": i} | (entry if isinstance(entry, dict) else {"value": entry})]}
+        {"id": i, "events_count": 1,
+         "decisions": [usual | {"id": i} | (entry if isinstance(entry, dict) else {"value": entry})]}
         for i, entry in enumerate(decisions)] or None))
     write_program(feed.bin / "cscli", "cat decisions")
 

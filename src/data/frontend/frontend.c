@@ -2,11 +2,11 @@
 
 #include "data/http/conn.h"
 #include "data/io/loop.h"
-#include "data/proxy/hop.h"
 #include "data/proxy/http2_upstream.h"
+#include "data/proxy/members/hop.h"
+#include "data/proxy/members/spread.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/proxy.h"
-#include "data/proxy/spread.h"
 #include "runtime/message.h"
 
 #include <stdlib.h>

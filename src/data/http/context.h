@@ -24,7 +24,7 @@ struct http {
 	/* Starts the handler of a route to a backend or the status page: see proxy/proxy.h. */
 	bool (*start_proxy)(
 		struct http_exchange *x, const struct config_route *route, struct span head);
-	/* Decides whether a request with this route goes to another member: see proxy/hop.h. */
+	/* Decides whether a request with this route goes to another member: see proxy/members/hop.h. */
 	enum http_diversion (*divert)(struct http_exchange *x, struct match_input *in, int route);
 	/* Sends a request to x->spread.to, once it has passed the middleware. */
 	void (*spread)(struct http_exchange *x);

@@ -151,7 +151,7 @@ struct http_exchange {
 	bool retires_on_failure; /* the balancers would send a new connection to another node */
 	uint8_t deliveries;	 /* how often a server of any node has got the request and failed */
 
-	/* For a route with `spread`; see proxy/spread.h. */
+	/* For a route with `spread`; see proxy/members/spread.h. */
 	struct {
 		uint64_t to;	      /* the member that gets it after the middleware; 0: none */
 		bool is_sent : 1;     /* the middleware only watches the member's response */

@@ -6,7 +6,7 @@
 #include "data/io/loop.h"
 #include "data/middleware/redis.h"
 #include "data/middleware/variables.h"
-#include "data/proxy/hop.h"
+#include "data/proxy/members/hop.h"
 #include "ratelimit/sources.h"
 
 #include <sodium.h>

@@ -9,8 +9,9 @@
 #include "data/proxy/connection_auth.h"
 #include "data/proxy/context.h"
 #include "data/proxy/head_writer.h"
-#include "data/proxy/hop.h"
 #include "data/proxy/http2_upstream.h"
+#include "data/proxy/members/hop.h"
+#include "data/proxy/members/spread.h"
 #include "data/proxy/outcome.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/protocol.h"
@@ -19,7 +20,6 @@
 #include "data/proxy/restart/wait.h"
 #include "data/proxy/server_name.h"
 #include "data/proxy/slow_handshake.h"
-#include "data/proxy/spread.h"
 #include "data/proxy/sticky.h"
 #include "data/proxy/unreachable.h"
 

@@ -6,7 +6,7 @@
 #include "data/http/sample.h"
 #include "data/proxy/connection_auth.h"
 #include "data/proxy/head_writer.h"
-#include "data/proxy/hop.h"
+#include "data/proxy/members/hop.h"
 #include "data/proxy/http2_upstream.h"
 #include "data/proxy/outcome.h"
 #include "data/proxy/pool.h"

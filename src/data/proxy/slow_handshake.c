@@ -1,9 +1,9 @@
 #include "data/proxy/slow_handshake.h"
 
 #include "config/handshake.h"
-#include "data/proxy/hop.h"
-#include "data/proxy/hop_choice.h"
 #include "data/proxy/http2_upstream.h"
+#include "data/proxy/members/hop.h"
+#include "data/proxy/members/hop_choice.h"
 
 bool slow_handshake_may_extend(const struct http_exchange *x)
 {

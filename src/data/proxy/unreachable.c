@@ -1,7 +1,7 @@
 #include "data/proxy/unreachable.h"
 
-#include "data/proxy/hop.h"
 #include "data/proxy/http2_upstream.h"
+#include "data/proxy/members/hop.h"
 #include "net/stream.h"
 #include "net/transport.h"
 

@@ -7,7 +7,7 @@
 #include "data/http/respond.h"
 #include "data/proxy/attempt.h"
 #include "data/proxy/context.h"
-#include "data/proxy/hop.h"
+#include "data/proxy/members/hop.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/relay.h"
 #include "runtime/forwarding/choice.h"

@@ -1,7 +1,7 @@
 /* Forwards a request that this node cannot serve to another member. The member gets the request as
  * the client sent it, and applies its own middleware. The proxy's relay and pool carry the hop. */
-#ifndef DATA_PROXY_HOP_H
-#define DATA_PROXY_HOP_H
+#ifndef DATA_PROXY_MEMBERS_HOP_H
+#define DATA_PROXY_MEMBERS_HOP_H
 
 #include "data/proxy/proxy.h"
 

@@ -1,4 +1,4 @@
-#include "data/proxy/hop_choice.h"
+#include "data/proxy/members/hop_choice.h"
 
 #include "data/http/sticky_cookies.h"
 #include "proxyproto/hop_header.h"

@@ -1,12 +1,12 @@
-#include "data/proxy/spread.h"
+#include "data/proxy/members/spread.h"
 
 #include "config/routing/nodes.h"
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/maintenance.h"
 #include "data/proxy/attempt.h"
-#include "data/proxy/hop.h"
-#include "data/proxy/hop_choice.h"
+#include "data/proxy/members/hop.h"
+#include "data/proxy/members/hop_choice.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/restart/wait.h"
 

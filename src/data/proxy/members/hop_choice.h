@@ -1,7 +1,7 @@
 /* Chooses the member for a request. Adds to runtime/forwarding/choice.h what only the worker knows:
  * the client's connection, its cookies, and the connects that have just failed. */
-#ifndef DATA_PROXY_HOP_CHOICE_H
-#define DATA_PROXY_HOP_CHOICE_H
+#ifndef DATA_PROXY_MEMBERS_HOP_CHOICE_H
+#define DATA_PROXY_MEMBERS_HOP_CHOICE_H
 
 #include "data/proxy/context.h"
 #include "runtime/forwarding/choice.h"

@@ -1,4 +1,4 @@
-#include "data/proxy/hop.h"
+#include "data/proxy/members/hop.h"
 
 #include "base/asan.h"
 #include "base/wire.h"
@@ -11,10 +11,10 @@
 #include "data/proxy/attempt.h"
 #include "data/proxy/connection_auth.h"
 #include "data/proxy/head_writer.h"
-#include "data/proxy/hop_choice.h"
+#include "data/proxy/members/hop_choice.h"
+#include "data/proxy/members/spread.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/restart/wait.h"
-#include "data/proxy/spread.h"
 #include "net/stream.h"
 #include "runtime/route.h"
 

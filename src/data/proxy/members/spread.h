@@ -3,8 +3,8 @@
  * A request for another node still passes this node's middleware, so that the limits count here. It is then
  * forwarded as it was received. The member applies the access rules again, and skips the counters. If the member
  * does not serve the request, it is routed again without that member. */
-#ifndef DATA_PROXY_SPREAD_H
-#define DATA_PROXY_SPREAD_H
+#ifndef DATA_PROXY_MEMBERS_SPREAD_H
+#define DATA_PROXY_MEMBERS_SPREAD_H
 
 #include "data/proxy/proxy.h"
 

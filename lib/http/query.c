@@ -1,5 +1,7 @@
 #include "http/query.h"
 
+#include "base/redact.h"
+#include "base/wire.h"
 #include "http/bytes.h"
 #include "http/path.h"
 
@@ -29,4 +31,35 @@ struct span http_query_decode(struct span text, uint8_t *out)
 		out[n++] = c;
 	}
 	return span_of(out, n);
+}
+
+static bool holds_credential(struct span name)
+{
+	static const char *const names[] = {
+		"token", "access_token", "api_key", "apikey", "password", "secret", "client_secret"};
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (http_is(name, names[i]))
+			return true;
+	return false;
+}
+
+struct span http_query_mask(struct span target, uint8_t *out)
+{
+	struct wire_writer w = wire_write(out, HTTP_MASKED_SIZE(target.n));
+	struct span query = target, name, value;
+	const uint8_t *uncopied = target.p;
+
+	if (target.n > 0)
+		http_take_until(&query, '?');
+	while (http_next_parameter(&query, &name, &value))
+		if (value.n > 0 && holds_credential(name)) {
+			wire_put_bytes(&w, span_of(uncopied, (size_t)(value.p - uncopied)));
+			wire_put_text(&w, REDACTED);
+			uncopied = span_end(value);
+		}
+	if (uncopied == target.p)
+		return target;
+	wire_put_bytes(&w, span_of(uncopied, (size_t)(span_end(target) - uncopied)));
+	return span_of(out, wire_written(&w));
 }

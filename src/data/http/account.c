@@ -5,7 +5,10 @@
 #include "data/io/loop.h"
 #include "data/io/records.h"
 #include "http/bytes.h"
+#include "http/query.h"
 #include "outlier/counts.h"
+
+#include <sys/param.h>
 
 static struct counters_listener *listener_of(struct http_conn *c)
 {
@@ -326,9 +329,11 @@ static void keep_refusal(struct http_exchange *x)
 	struct span bytes = http_buffer_held(*x->in);
 	struct refusal_info e = {.client = x->client, .listener = c->listener, .reason = x->reason};
 	size_t n_name = x->log.host_len < sizeof(e.name) ? x->log.host_len : sizeof(e.name) - 1;
+	uint8_t masked[HTTP_MASKED_SIZE(sizeof(e.bytes))];
 
 	memcpy(e.name, x->log.bytes, n_name);
-	e.n_bytes = (uint8_t)(bytes.n < sizeof(e.bytes) ? bytes.n : sizeof(e.bytes));
+	bytes = http_query_mask(span_of(bytes.p, MIN(bytes.n, sizeof(e.bytes))), masked);
+	e.n_bytes = (uint8_t)MIN(bytes.n, sizeof(e.bytes));
 	if (bytes.n > 0)
 		memcpy(e.bytes, bytes.p, e.n_bytes);
 	refusals_add(&c->loop->refusals, &e, loop_now(c->loop));

@@ -4,6 +4,7 @@
 
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
+#include "http/query.h"
 #include "runtime/forwarding/table.h"
 
 #include <jansson.h>
@@ -14,8 +15,8 @@ enum {
 	NAME_BYTES = 511, /* longer names from the configuration are truncated */
 	FIELDS_MAX = 32,
 	KEY_BYTES = 32,
-	CLIENT_BYTES = ACCESS_NAME_MAX + ACCESS_ALPN_MAX + ACCESS_METHOD_MAX + ACCESS_PATH_MAX +
-		       ACCESS_AGENT_MAX + ACCESS_SUBJECT_MAX,
+	CLIENT_BYTES = ACCESS_NAME_MAX + ACCESS_ALPN_MAX + ACCESS_METHOD_MAX +
+		       HTTP_MASKED_SIZE(ACCESS_PATH_MAX) + ACCESS_AGENT_MAX + ACCESS_SUBJECT_MAX,
 	LINE_BYTES = FIELDS_MAX * (KEY_BYTES + NAME_BYTES) + TEXTBUF_ESCAPE_BYTES * CLIENT_BYTES,
 	TIME_BYTES = sizeof("2026-11-23T16:21:05.123Z") - 1,
 };
@@ -172,11 +173,13 @@ static const char *version_name(const struct access_record *r)
 static void write_http(struct writer *w, const struct access_record *r, const char *method)
 {
 	const char *path = method + r->method_len, *agent = path + r->path_len;
+	uint8_t buffer[HTTP_MASKED_SIZE(ACCESS_PATH_MAX)];
+	struct span masked = http_query_mask(span_of(path, r->path_len), buffer);
 
 	field_number(w, "status", r->status);
 	field_text(w, "version", version_name(r));
 	field_client_text(w, "method", method, r->method_len);
-	field_client_text(w, "path", path, r->path_len);
+	field_client_text(w, "path", (const char *)masked.p, masked.n);
 	field_client_text(w, "agent", agent, r->agent_len);
 }
 

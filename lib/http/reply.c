@@ -154,3 +154,29 @@ bool http_reply_validate(const struct http_head *h, struct span bytes, struct ht
 	*ret_error = v.error;
 	return ok;
 }
+
+static bool is_cache_control(struct span name)
+{
+	const struct span end = span_str("cache-control"); /* or CDN-Cache-Control (RFC 9213) */
+
+	return (name.n >= end.n && http_same(span_of(span_end(name) - end.n, end.n), end)) ||
+	       http_is(name, "surrogate-control");
+}
+
+bool http_header_allows_caching(struct span name, struct span value)
+{
+	bool allows = !value.p;
+	struct span argument;
+
+	if (!is_cache_control(name))
+		return http_is(name, "expires");
+	while (http_next_word(&value, &argument)) {
+		struct span directive = http_take_until(&argument, '=');
+
+		if (http_is(directive, "no-store"))
+			return false;
+		allows |= http_is(directive, "public") || http_is(directive, "immutable") ||
+			  (argument.n > 0 && argument.p[0] != '"' && !http_is(argument, "0"));
+	}
+	return allows;
+}

@@ -35,6 +35,7 @@ static enum http_method method_of(struct span text)
 		[HTTP_OPTIONS] = "OPTIONS",
 		[HTTP_TRACE] = "TRACE",
 		[HTTP_CONNECT] = "CONNECT",
+		[HTTP_QUERY] = "QUERY",
 	};
 
 	for (unsigned m = HTTP_GET; m < HTTP_OTHER_METHOD; m++)
@@ -43,9 +44,15 @@ static enum http_method method_of(struct span text)
 	return HTTP_OTHER_METHOD;
 }
 
+bool http_method_is_safe(enum http_method method)
+{
+	return method == HTTP_GET || method == HTTP_HEAD || method == HTTP_OPTIONS ||
+	       method == HTTP_TRACE || method == HTTP_QUERY;
+}
+
 bool http_method_is_idempotent(enum http_method method)
 {
-	return method != HTTP_POST && method != HTTP_CONNECT && method != HTTP_OTHER_METHOD;
+	return http_method_is_safe(method) || method == HTTP_PUT || method == HTTP_DELETE;
 }
 
 static struct span after(struct span s, size_t n)

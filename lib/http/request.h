@@ -22,6 +22,7 @@ enum http_method {
 	HTTP_OPTIONS,
 	HTTP_TRACE,
 	HTTP_CONNECT,
+	HTTP_QUERY,
 	HTTP_OTHER_METHOD,
 };
 
@@ -47,6 +48,9 @@ struct http_request {
 /* Validates a request. Returns 0, or the error status with the reason in *ret_error. */
 unsigned http_request_validate(const struct http_head *h, struct span bytes,
 	struct http_request *ret, const char **ret_error);
+
+/* Returns whether the request changes nothing on the server (RFC 9110 9.2.1, RFC 10008). */
+bool http_method_is_safe(enum http_method method);
 
 /* Returns whether repeating the request has no further effect (RFC 9110 9.2.2). */
 bool http_method_is_idempotent(enum http_method method);

@@ -24,7 +24,7 @@ struct load_ticket {
 
 typedef _Atomic(struct sources *) load_sources;
 
-enum { LOAD_LATE_SERVERS = 1024, LOAD_PAGES = 16384 };
+enum { LOAD_TIMED_SERVERS = 1024, LOAD_PAGES = 16384 };
 
 /* The daemon owns this struct, and all workers update it. */
 struct load {
@@ -62,7 +62,9 @@ struct load {
 	alignas(64) _Atomic uint32_t mirroring[MIRROR_OBSTACLES];
 	/* When a request last became late, by server id modulo the size. A collision only costs a
 	 * new connection. */
-	alignas(64) _Atomic uint64_t late_us[LOAD_LATE_SERVERS];
+	alignas(64) _Atomic uint64_t late_us[LOAD_TIMED_SERVERS];
+	/* When a connection was last refused, likewise. A collision can repeat a request that only reads. */
+	_Atomic uint64_t refused_us[LOAD_TIMED_SERVERS];
 };
 
 /* The capacity in slots and server ids. */

@@ -180,7 +180,10 @@ static enum middleware_result run_steps(struct http_exchange *x, struct span hea
 		run->lacks_login = run->passed + 1 < run->n_to_login;
 	}
 	x->added_for = ADDED_NEVER;
-	return x->request_edits.failed ? out_of_memory(x) : MIDDLEWARE_CONTINUE;
+	if (!x->request_edits.failed)
+		return MIDDLEWARE_CONTINUE;
+	http_exchange_refuse_edited(x);
+	return MIDDLEWARE_RESPONDED;
 }
 
 /* Poisons the bytes between and after the states of the steps. */
@@ -463,6 +466,11 @@ bool middleware_claim_error_page(struct http_exchange *x)
 
 	x->chain->has_error_page = true;
 	return is_first;
+}
+
+bool middleware_has_error_page(const struct http_exchange *x)
+{
+	return x->chain->has_error_page;
 }
 
 /* While a hook runs, `passed` covers only the steps before it, so only those steps see a response

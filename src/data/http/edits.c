@@ -66,6 +66,8 @@ static void append(struct http_edits *e, enum http_edit_kind kind, const struct 
 
 	if (!http_buffer_reserve(e->pool, &e->records, size)) {
 		e->failed = true;
+		e->is_too_large |= sizeof(*e->records) + http_buffer_held(e->records).n + size >
+				   BUFFERS_LARGEST;
 		return;
 	}
 	r = (void *)(e->records->bytes + e->records->end + padding);

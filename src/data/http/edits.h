@@ -20,6 +20,7 @@ struct http_edits {
 	uint32_t name_lengths;
 	bool removes_forwarding; /* Forwarded, X-Forwarded-* or X-Real-IP may be affected */
 	bool failed;
+	bool is_too_large; /* the failure is due to the message, and not to a lack of memory */
 };
 
 void http_edits_release(struct http_edits *e);

@@ -133,6 +133,15 @@ void http_exchange_refuse_head(struct http_exchange *x)
 	refuse_invalid(x, x->head.code ? x->head.code : 400, x->head.error);
 }
 
+void http_exchange_refuse_edited(struct http_exchange *x)
+{
+	if (x->request_edits.is_too_large)
+		http_exchange_refuse(
+			x, 431, END_REQUEST_TOO_LARGE, "the headers are too large to be edited");
+	else
+		http_exchange_refuse(x, 503, END_NO_MEMORY, NULL);
+}
+
 /* Passes the request to the proxy, which serves backends and this node's status page. */
 static void forward(
 	struct http_exchange *x, const struct config_route *r, int backend, struct span bytes)
@@ -152,7 +161,7 @@ static void forward(
 		return;
 	}
 	x->phase = HTTP_PHASE_LOCAL;
-	http_exchange_refuse(x, 503, END_NO_MEMORY, NULL);
+	http_exchange_refuse_edited(x);
 }
 
 /* Tests whether the route cannot serve a WebSocket. Only an HTTP/1.1 server can open the tunnel, and

@@ -278,6 +278,9 @@ struct match_input http_exchange_match_input(
 void http_exchange_refuse(
 	struct http_exchange *x, unsigned status, enum end_reason reason, const char *why);
 
+/* Responds to a request whose edited head cannot be written. */
+void http_exchange_refuse_edited(struct http_exchange *x);
+
 /* Responds with the parse error in x->head. */
 void http_exchange_refuse_head(struct http_exchange *x);
 

@@ -141,5 +141,6 @@ bool middleware_lacks_login(const struct http_exchange *x);
 /* Reserves the right to replace the response. Returns true only once per request, so that one error
  * page does not replace another. */
 bool middleware_claim_error_page(struct http_exchange *x);
+bool middleware_has_error_page(const struct http_exchange *x);
 
 #endif

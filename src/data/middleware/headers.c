@@ -1,18 +1,28 @@
 /* Sets and removes request and response headers. */
 #include "data/middleware/variables.h"
 #include "http/bytes.h"
+#include "http/reply.h"
 
 static bool is_excepted(const struct middleware_call *call, const struct config_header *h)
 {
 	return h->n_except > 0 && addr_in_any(&call->x->client, h->except, h->n_except);
 }
 
-static void remove_all(const struct middleware_call *call, struct http_edits *edits,
-	const struct config_header *headers, size_t n)
+/* Tests whether a rule would make an error cacheable, which would then outlast its cause. */
+static bool caches_error(const struct config_header *h, bool is_error)
 {
-	for (size_t i = 0; i < n; i++)
-		if (!headers[i].add && !headers[i].regex && !is_excepted(call, &headers[i]))
-			http_edits_remove(edits, span_str(headers[i].name));
+	const char *value = h->regex ? h->replacement : h->value;
+
+	return is_error && http_header_allows_caching(span_str(h->name),
+				   h->template ? span_of(NULL, 0) : span_str(value));
+}
+
+static void remove_all(const struct middleware_call *call, struct http_edits *edits,
+	const struct config_header *headers, size_t n, bool is_error)
+{
+	for (const struct config_header *h = headers; n > 0; h++, n--)
+		if (!h->add && !h->regex && !is_excepted(call, h) && !caches_error(h, is_error))
+			http_edits_remove(edits, span_str(h->name));
 }
 
 /* Adds a copy of a received line with the matches of h->regex replaced. Drops an empty Cookie header. */
@@ -28,11 +38,12 @@ static void add_replaced(struct http_edits *edits, const struct config_header *h
 
 		if (result == REGEX_NO_MATCH)
 			wire_put_bytes(&w, part);
-		edits->failed |= result < REGEX_NO_MATCH;
+		w.failed |= result < REGEX_NO_MATCH;
 		if (!h->each)
 			break;
 		wire_put_bytes(&w, span_str(rest.n > 0 ? ", " : ""));
 	}
+	edits->is_too_large |= w.failed;
 	edits->failed |= w.failed || !http_is_text(span_of(line, wire_written(&w)));
 	if (wire_written(&w) > 0 || !http_is(span_str(h->name), "cookie"))
 		http_edits_add(edits, span_str(h->name), span_of(line, wire_written(&w)));
@@ -87,19 +98,26 @@ static enum middleware_result expand_all(
 /* Replaces the listed headers. A name that is listed twice yields two lines. `head` is the received
  * message, and is empty for a local response. */
 static void set_all(const struct middleware_call *call, struct http_edits *edits,
-	const struct config_header *headers, size_t n, struct span head)
+	const struct config_header *headers, size_t n, struct span head, bool is_error)
 {
 	const struct http_edits *expanded = call->state;
+	struct span name, value;
 
-	remove_all(call, edits, headers, n);
+	remove_all(call, edits, headers, n, is_error);
 	for (const struct config_header *h = headers; n > 0; h++, n--) {
-		if (h->regex && head.n > 0)
+		if (caches_error(h, is_error)) {
+			if (h->value && strstr(h->value, "private"))
+				http_edits_add(edits, span_str(h->name), span_str("private"));
+		} else if (h->regex && head.n > 0) {
 			replace_received(edits, h, &call->x->head, head);
-		else if (!h->regex && !h->template && !is_excepted(call, h))
+		} else if (!h->regex && !h->template && !is_excepted(call, h)) {
 			http_edits_add(edits, span_str(h->name), span_str(h->value));
+		}
 	}
-	if (expanded->pool)
-		http_edits_merge(edits, expanded);
+	edits->failed |= expanded->failed;
+	for (size_t at = 0; expanded->pool && http_edits_next_added(expanded, &at, &name, &value);)
+		if (!is_error || !http_header_allows_caching(name, span_of(NULL, 0)))
+			http_edits_add(edits, name, value);
 }
 
 static void on_end(const struct middleware_call *call)
@@ -113,8 +131,8 @@ static enum middleware_result edit_request(const struct middleware_call *call)
 
 	if (expand_all(call, h->request_set, h->n_request_set) != MIDDLEWARE_CONTINUE)
 		return MIDDLEWARE_RESPONDED;
-	remove_all(call, &call->x->request_edits, h->request_remove, h->n_request_remove);
-	set_all(call, &call->x->request_edits, h->request_set, h->n_request_set, call->head);
+	remove_all(call, &call->x->request_edits, h->request_remove, h->n_request_remove, false);
+	set_all(call, &call->x->request_edits, h->request_set, h->n_request_set, call->head, false);
 	return MIDDLEWARE_CONTINUE;
 }
 
@@ -132,14 +150,20 @@ static enum middleware_result prepare_response(const struct middleware_call *cal
 	return expand_all(call, h->response_set, h->n_response_set);
 }
 
+/* An error page or a login's redirect can have any status. */
+static bool reports_error(const struct http_exchange *x, const struct http_response *response)
+{
+	return response->status >= 400 || x->reason != END_ANSWERED || middleware_has_error_page(x);
+}
+
 static enum middleware_result edit_response(
 	const struct middleware_call *call, struct http_response *response)
 {
 	const struct config_headers *h = &call->group->headers;
 
-	remove_all(call, &response->edits, h->response_remove, h->n_response_remove);
+	remove_all(call, &response->edits, h->response_remove, h->n_response_remove, false);
 	set_all(call, &response->edits, h->response_set, h->n_response_set,
-		response->upstream ? response->head : span_of(NULL, 0));
+		response->upstream ? response->head : span_of(NULL, 0), reports_error(call->x, response));
 	/* The site's policy would block the script of the challenge page, which has its own. */
 	if (call->x->reason == END_CHALLENGED)
 		http_edits_remove(&response->edits, span_str("Content-Security-Policy"));

@@ -40,8 +40,9 @@ bool subrequest_send(struct subrequest *s, struct span head, const struct subreq
 bool subrequest_next_header(
 	const struct subrequest *s, size_t *at, struct span *ret_name, struct span *ret_value);
 
-/* Sends the response to the parent's client with this status, adding its headers to `edits`. The
- * subrequest must then live as long as the parent. */
+/* Sends the response to the parent's client with this status, adding its headers to `edits`. A
+ * successful response stands for an error, so it loses the headers that allow caching. The subrequest must then live
+ * as long as the parent. */
 void subrequest_relay(struct subrequest *s, unsigned status, struct http_edits *edits);
 
 /* Aborts the request if it is in progress, and frees the response. May be called repeatedly. */

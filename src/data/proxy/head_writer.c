@@ -12,11 +12,16 @@
 #include "data/proxy/pool.h"
 #include "data/proxy/sticky.h"
 #include "http/bytes.h"
+#include "proxyproto/proxyproto.h"
 #include "runtime/match.h"
+
+#include <sys/param.h>
 
 enum {
 	ADDED_ROOM = 2048, /* bytes for our own headers, excluding values copied from the client */
 	ADDED_FIELDS = 10, /* most headers added to a response, excluding the route's edits */
+	/* The estimates of a head's size count a replaced value twice, so they can exceed any buffer. */
+	ROOM_MAX = BUFFERS_LARGEST - 1024,
 };
 
 static inline __attribute__((always_inline)) void put_field(
@@ -469,7 +474,7 @@ bool head_writer_put_request(struct http_exchange *x, struct span bytes)
 
 	if (is_for_folder)
 		room += http_folder_start_room(x);
-	if (!http_buffer_reserve(&x->conn->loop->buffers, &x->proxy->to_server, room))
+	if (!http_buffer_reserve(&x->conn->loop->buffers, &x->proxy->to_server, MIN(room, ROOM_MAX)))
 		return false;
 	f.w = wire_write(x->proxy->to_server->bytes + x->proxy->to_server->end,
 		http_buffer_room(x->proxy->to_server));
@@ -477,16 +482,29 @@ bool head_writer_put_request(struct http_exchange *x, struct span bytes)
 		put_folder_request(&f);
 	else
 		put_request(&f);
+	x->request_edits.is_too_large = f.w.failed;
 	if (f.w.failed)
 		return false;
 	x->proxy->to_server->end += (uint32_t)wire_written(&f.w);
 	return true;
 }
 
+struct span head_writer_sent(const struct http_exchange *x)
+{
+	struct span sent =
+		x->proxy->replayable ? http_buffer_held(x->proxy->to_server) : span_of(NULL, 0);
+	struct proxyproto header;
+
+	if (sent.n > 0 && x->proxy->has_proxy_header &&
+		proxyproto_parse(sent, &header) == PROXYPROTO_DONE)
+		return span_of(sent.p + header.consumed, sent.n - header.consumed);
+	return sent;
+}
+
 /* put_request() writes Host as the second line. */
 struct span head_writer_host(const struct http_exchange *x)
 {
-	struct span head = http_buffer_held(x->proxy->to_server);
+	struct span head = head_writer_sent(x);
 	const uint8_t *start = head.p ? memchr(head.p, '\n', head.n) : NULL, *end;
 
 	BUG_ON(!start);
@@ -702,6 +720,8 @@ bool head_writer_response_fits(const struct http_exchange *x, const struct http_
 {
 	unsigned added = ADDED_FIELDS + http_exchange_listener(x)->quic; /* Alt-Svc */
 
+	if (response->edits.is_too_large)
+		return false;
 	return x->protocol->is_http1 ||
 	       (x->head.n_fields + response->edits.added_headers + added <= HTTP_FIELDS_MAX &&
 		       rewritten_size(&x->head) + response->edits.added_bytes <= HTTP_HEAD_MAX);
@@ -710,7 +730,7 @@ bool head_writer_response_fits(const struct http_exchange *x, const struct http_
 bool head_writer_put_response(struct http_exchange *x, const struct http_response *response)
 {
 	struct wire_writer w;
-	size_t room = rewritten_size(&x->head) + response->edits.added_bytes;
+	size_t room = MIN(rewritten_size(&x->head) + response->edits.added_bytes, ROOM_MAX);
 
 	if (response->edits.failed || !http_buffer_reserve(&x->conn->loop->buffers, &x->out, room))
 		return false;

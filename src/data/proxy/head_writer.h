@@ -7,10 +7,14 @@
 #include "data/http/middleware.h"
 #include "http/reply.h"
 
-/* Writes the request head to x->proxy->to_server. Returns false if out of memory. */
+/* Writes the request head to x->proxy->to_server. Returns false if out of memory, or after setting
+ * x->request_edits.is_too_large. */
 bool head_writer_put_request(struct http_exchange *x, struct span bytes);
 
-/* Returns the Host header of that head, with which to_server must still start. */
+/* Returns the request from that head on, or an empty span once a large body has taken its place. */
+struct span head_writer_sent(const struct http_exchange *x);
+
+/* Returns the Host header of that head, which must still be there. */
 struct span head_writer_host(const struct http_exchange *x);
 
 /* Tests whether a request trailer may be forwarded. It must not bypass a header edit. */

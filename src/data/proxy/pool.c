@@ -26,6 +26,9 @@ static void unlink_idle(struct http_upstream *u)
 	list_del(&u->by_age);
 	if (u->owner && u->owner->own == u)
 		u->owner->own = NULL;
+	if (u->refused_client)
+		u->refused_client->refused = NULL;
+	u->refused_client = NULL;
 }
 
 static void close_with(struct http_upstream *u, void (*close)(struct link *l, struct poller *p))
@@ -72,6 +75,8 @@ void http_pool_drop_client(struct http_conn *c)
 {
 	if (c->own)
 		http_pool_close(c->own);
+	if (c->refused)
+		http_pool_close(c->refused);
 	list_for_each_safe (it, &c->idle_upstreams)
 		http_pool_close(container_of(it, struct http_upstream, of_server));
 	http2_upstream_drop_reserved(c);
@@ -163,6 +168,16 @@ static bool is_clean(const struct http_upstream *u)
 	       (!u->link.readable || link_is_idle(&u->link));
 }
 
+/* Keeps the connection for its client. It is the last choice of others, who close it instead of using it. */
+static void reserve_for_refused(struct http_upstream *u, struct http_conn *c, struct list *all)
+{
+	if (c->refused)
+		http_pool_close(c->refused);
+	c->refused = u;
+	u->refused_client = c;
+	list_add_tail(all->next, &u->of_server);
+}
+
 void http_pool_keep(struct http_upstream *u)
 {
 	struct http_proxy *proxy = u->proxy;
@@ -176,7 +191,10 @@ void http_pool_keep(struct http_upstream *u)
 		u->owner = x->conn;
 	u->exchange = NULL;
 	u->reused = true;
+	u->may_hold_body =
+		x->status >= 300 && x->request.body.kind != HTTP_BODY_NONE && !x->proxy->is_hop;
 	if (!is_clean(u) || is_expired(u) || proxy->loop->draining || proxy->pool.max == 0 ||
+		(u->may_hold_body && x->proxy->is_from_proxy && !u->owner) ||
 		(u->owner && u->owner->own) || !link_watch(&u->link, proxy->loop->poller, false)) {
 		http_pool_close(u);
 		return;
@@ -187,6 +205,8 @@ void http_pool_keep(struct http_upstream *u)
 	u->idle_since = loop_now(proxy->loop);
 	if (u->owner)
 		u->owner->own = u;
+	else if (u->may_hold_body)
+		reserve_for_refused(u, x->conn, idle_list(proxy, u->server_id, &u->to, x));
 	else
 		list_add_tail(idle_list(proxy, u->server_id, &u->to, x), &u->of_server);
 	list_add_tail(&proxy->pool.idle, &u->by_age);
@@ -194,6 +214,12 @@ void http_pool_keep(struct http_upstream *u)
 	if (!timer_is_set(&proxy->pool.timer))
 		loop_set_timer(
 			proxy->loop, &proxy->pool.timer, mono_add_ms(u->idle_since, IDLE_MS));
+}
+
+static bool leads_to(const struct http_upstream *u, uint32_t server, const struct endpoint *to)
+{
+	return u->server_id == server &&
+	       (u->to.tls_identity == to->tls_identity || !to->follows_host);
 }
 
 static struct http_upstream *last_used(struct http_proxy *proxy, uint32_t server,
@@ -205,11 +231,12 @@ static struct http_upstream *last_used(struct http_proxy *proxy, uint32_t server
 		return x->conn->own;
 	if (x->proxy->binds_upstream)
 		return NULL;
+	if (x->conn->refused && leads_to(x->conn->refused, server, to))
+		return x->conn->refused;
 	for (struct list *it = all->prev; it != all; it = it->prev) {
 		struct http_upstream *u = container_of(it, struct http_upstream, of_server);
 
-		if (u->server_id == server &&
-			(u->to.tls_identity == to->tls_identity || !to->follows_host))
+		if (leads_to(u, server, to))
 			return u;
 	}
 	return NULL;
@@ -217,7 +244,7 @@ static struct http_upstream *last_used(struct http_proxy *proxy, uint32_t server
 
 static _Atomic uint64_t *late_us(const struct http_proxy *proxy, uint32_t server)
 {
-	return &proxy->loop->load->late_us[server % LOAD_LATE_SERVERS];
+	return &proxy->loop->load->late_us[server % LOAD_TIMED_SERVERS];
 }
 
 void http_pool_note_late(struct http_proxy *proxy, uint32_t server)
@@ -257,8 +284,9 @@ struct http_upstream *http_pool_take(struct http_proxy *proxy, uint32_t server,
 			http_pool_close(u);
 			continue;
 		}
-		if (sure && (may_close_soon(u, x) ||
-				    (x->restart.is_enabled && accept_wait_replaces(u, x)))) {
+		if ((u->refused_client && u->refused_client != x->conn) ||
+			(sure && (may_close_soon(u, x) ||
+					 (x->restart.is_enabled && accept_wait_replaces(u, x))))) {
 			http_pool_close(u); /* the new connection takes its place */
 			return NULL;
 		}

@@ -14,6 +14,7 @@ struct http_upstream {
 	struct link link;
 	struct http_exchange *exchange;	 /* NULL: idle */
 	struct http_conn *owner;	 /* the client that authenticated on it, or NULL */
+	struct http_conn *refused_client; /* while idle with may_hold_body: its only user */
 	struct http_buffer *in;		 /* unconsumed input */
 	struct connect_probe *probe;	 /* unreachable.h; NULL: none */
 	struct accept_wait *accept_wait; /* restart/accept.h; NULL: none */
@@ -27,6 +28,9 @@ struct http_upstream {
 	bool is_stream;	  /* HTTP/2: `link` is unused */
 	bool connected;	  /* the server has accepted bytes, or accept_wait holds them */
 	bool reused;	  /* the connection served an earlier request */
+	/* The server may not have read the last request's body, and would take it for the start of the next
+	 * request. Its error page would then quote that body. */
+	bool may_hold_body;
 };
 
 /* Gives the exchange an idle connection, or returns NULL. With `sure`, takes only one that is

@@ -3,6 +3,7 @@
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/hop.h"
+#include "data/http/origin.h"
 #include "data/io/proxy_header.h"
 #include "data/io/tls_connect.h"
 #include "data/proxy/attempt.h"
@@ -17,6 +18,7 @@
 #include "data/proxy/protocol.h"
 #include "data/proxy/relay.h"
 #include "data/proxy/restart/accept.h"
+#include "data/proxy/restart/cut_off.h"
 #include "data/proxy/restart/wait.h"
 #include "data/proxy/server_name.h"
 #include "data/proxy/slow_handshake.h"
@@ -174,6 +176,7 @@ enum http_proxy_state http_proxy_connect_failed(struct http_exchange *x, int err
 {
 	x->restart.state = tls_is_error(error) ? HTTP_RESTART_TRYING : HTTP_RESTART_REFUSED;
 	x->has_unknown_host = server_name_is_unknown(x, error);
+	cut_off_note_connect(x, error);
 	if (x->assigned.holds_slot && !x->has_unknown_host && error != ECOMM)
 		counter_add(
 			&x->conn->loop->counters->servers[x->assigned.server_id].connect_errors, 1);
@@ -243,18 +246,11 @@ static int connect_to(struct http_exchange *x, const struct endpoint *to)
 	return 0;
 }
 
-/* Tests whether an idempotent request changes nothing on the server. */
-static bool only_reads(const struct http_exchange *x)
-{
-	return x->request.method != HTTP_PUT && x->request.method != HTTP_DELETE;
-}
-
-/* Tests whether the request can be resent if a pooled connection turns out to be closed. If not, the
- * connection is checked before use. A body may exceed the replay buffer. */
+/* Tests whether the request can always be resent if a pooled connection turns out to be closed. If not,
+ * the connection is checked before use. A body may exceed the replay buffer. */
 static bool can_be_sent_twice(const struct http_exchange *x)
 {
-	return http_method_is_idempotent(x->request.method) &&
-	       x->request.body.kind == HTTP_BODY_NONE && (only_reads(x) || may_resend(x, 1));
+	return http_method_is_safe(x->request.method) && x->request.body.kind == HTTP_BODY_NONE;
 }
 
 /* Takes a pooled connection to the selected server, or opens one. Returns 0 or a positive errno. */
@@ -268,6 +264,13 @@ static int begin_connect(struct http_exchange *x)
 	p->send_broken = p->acknowledged = false;
 	p->reuse = may_share(x) ? current_backend(x)->reuse : REUSE_NEVER;
 	drop_proxy_header(x);
+	p->only_connects = p->needs_restart && !cut_off_has_restarted(x);
+	if (p->only_connects) {
+		to.tls = NULL;
+		p->upstream = http_pool_connect(
+			proxy_of(x), x->assigned.server_id, &to, span_of(NULL, 0), x, &error);
+		return error;
+	}
 	if (to.tls && to.tls->follows_host)
 		server_name_follow_host(x, &to);
 	/* A request that failed on a pooled connection is sent on a new one. */
@@ -327,6 +330,8 @@ static enum http_proxy_state attempt(struct http_exchange *x)
 	x->restart.state = HTTP_RESTART_TRYING;
 	if (error != 0)
 		return http_proxy_connect_failed(x, error);
+	if (x->proxy->only_connects)
+		return HTTP_PROXY_NEXT;
 	outcome_begin(x);
 	/* Restarts in quick succession would otherwise use up the retries of a GET. */
 	if (x->restart.is_enabled && (!can_be_sent_twice(x) || x->deliveries > 0))
@@ -418,19 +423,22 @@ static enum http_proxy_state fall_back_to_http1(struct http_exchange *x)
 }
 
 /* Handles a server that closed before the first response byte. Retries only if the server cannot have
- * processed the request, or if the method is idempotent. */
+ * processed the request, or if the method is idempotent. After a cut-off, it must also be safe. */
 static enum http_proxy_state handle_no_response(struct http_exchange *x, int error)
 {
 	bool was_refused = http2_upstream_refused(x->proxy->upstream);
 	bool was_reused = x->proxy->upstream->reused || was_refused;
+	bool was_cut_off = !x->proxy->to_status_page && cut_off_has_happened(x, error);
+	bool only_reads = http_method_is_safe(x->request.method);
 	bool safe = x->proxy->replayable &&
-		    (was_refused || http_method_is_idempotent(x->request.method));
+		    (was_refused || only_reads ||
+			    (!was_cut_off && http_method_is_idempotent(x->request.method)));
 
 	/* These retries are not counted against `retries`, so they need a limit of their own. */
 	was_reused =
 		was_reused &&
 		x->proxy->refusals++ < (x->proxy->upstream->is_stream ? STREAM_REFUSALS_MAX : 1);
-	if (!was_reused || !safe) /* otherwise a new connection tells more */
+	if (!was_reused || !safe || was_cut_off) /* otherwise a new connection tells more */
 		restart_report_close(x, error);
 	if (error == TLS_ERROR_ALPN && x->proxy->is_http2 && proxy_backend(x)->picks_protocol)
 		return fall_back_to_http1(x);
@@ -449,9 +457,13 @@ static enum http_proxy_state handle_no_response(struct http_exchange *x, int err
 	 * request that changes nothing gets a new connection, and only on this node. */
 	if (was_reused && !was_refused && !x->proxy->to_status_page && !may_resend(x, 1)) {
 		x->deliveries++;
-		if (!only_reads(x))
+		if (!only_reads)
 			return give_up(x, 502, END_SERVER_RESET, NULL);
 	}
+	if (was_cut_off)
+		x->proxy->cut_off_sent_at = x->active;
+	if (was_cut_off && was_reused) /* leaves the server, but uses no retry */
+		dispatch_fail(&x->proxy->dispatch, 0);
 	if (was_reused) /* the connection was idle for too long, which is not the server's fault */
 		return http_proxy_choose_again(x);
 	outcome_fail(x, END_SERVER_RESET);
@@ -525,7 +537,7 @@ static enum http_proxy_state step(struct http_exchange *x)
 		return HTTP_PROXY_WAIT;
 	case HTTP_PHASE_EXCHANGE:
 	case HTTP_PHASE_TUNNEL:
-		return exchange(x);
+		return x->proxy->only_connects ? cut_off_await_connect(x) : exchange(x);
 	case HTTP_PHASE_LOCAL:
 		break;
 	}
@@ -578,12 +590,10 @@ bool http_proxy_lose_server(struct http_exchange *x, enum end_reason reason)
 		dispatch_fail(&x->proxy->dispatch, ECONNRESET);
 		http_proxy_choose_again(x);
 	} else if (reason == END_SERVER_RESET && x->status == 0 && p->replayable &&
-		   p->interim_bytes == 0 && !p->binds_upstream && only_reads(x) &&
-		   can_be_sent_twice(x)) {
+		   p->interim_bytes == 0 && !p->binds_upstream && can_be_sent_twice(x)) {
 		http_head_begin(&x->head, HTTP_RESPONSE);
 		server_failed(x, 0, END_SERVER_RESET);
-	} else if (x->status == 0 &&
-		   !(http_method_is_idempotent(x->request.method) && only_reads(x))) {
+	} else if (x->status == 0 && !http_method_is_safe(x->request.method)) {
 		/* curl and browsers repeat any request if a reused connection just closes. */
 		x->closes = true;
 		give_up(x, 502, reason, NULL);
@@ -640,11 +650,22 @@ static bool attach(struct http_exchange *x, struct span bytes, bool is_h2c)
 	return true;
 }
 
+/* A CDN that is not listed in trusted_proxies still names its visitor. */
+static bool is_from_proxy(const struct http_exchange *x)
+{
+	for (unsigned i = 0; i < x->head.n_fields; i++)
+		if (x->head.fields[i].id == HTTP_X_FORWARDED_FOR ||
+			x->head.fields[i].id == HTTP_FORWARDED)
+			return true;
+	return x->conn->hop || http_origin_is_trusted(x);
+}
+
 bool http_proxy_begin(struct http_exchange *x, struct span bytes)
 {
 	bool ok = attach(x, bytes, proxy_uses_http2(x, proxy_backend(x), bytes));
 
 	x->proxy->dispatch.choice.is_request = true;
+	x->proxy->is_from_proxy = x->request.body.kind != HTTP_BODY_NONE && is_from_proxy(x);
 	outcome_note_page(x, bytes);
 	http_account_backend_opened(x);
 	http_sticky_read(x, bytes);

@@ -11,10 +11,10 @@
 #include "data/proxy/outcome.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/relay_internal.h"
+#include "data/proxy/slash_redirect.h"
 #include "http/bytes.h"
 #include "net/transport.h"
 #include "proxyproto/hop_header.h"
-#include "proxyproto/proxyproto.h"
 
 #include <errno.h>
 #include <sys/param.h>
@@ -201,6 +201,9 @@ static enum http_relay_state forward_head(
 	struct http_response response = {.status = reply->status, .upstream = reply, .head = bytes};
 	enum http_relay_state state = HTTP_RELAY_WAIT;
 
+	response.edits.pool = http_relay_pool(x);
+	if (reply->status / 100 == 3)
+		slash_redirect_repair(x, &response);
 	if (x->is_private_file && !x->proxy->is_hop) /* a member marks its own response */
 		http_caching_mark_private(x, &response);
 	if (x->chain && !http_chain_filter_response(x, &response))
@@ -223,6 +226,23 @@ static bool can_retry(const struct http_exchange *x, const struct config_backend
 	       !loop_snapshot(x->conn->loop)->backends[x->assigned.backend].failing_open;
 }
 
+/* Tests whether the server rejects a request line that may have begun with the last request's body. A status of 0
+ * stands for a malformed response, such as Python's HTTP/0.9 error page. */
+static bool has_misread(const struct http_exchange *x, unsigned status)
+{
+	return x->proxy->upstream->may_hold_body && x->proxy->replayable &&
+	       http_method_is_safe(x->request.method) &&
+	       (status == 0 || status == 400 || status == 405 || status == 414 || status == 501 ||
+		       status == 505);
+}
+
+/* Discards the response, as if the pooled connection had been closed. */
+static enum http_relay_state send_again(struct http_exchange *x)
+{
+	http_head_begin(&x->head, HTTP_RESPONSE);
+	return http_relay_failed(x, EPIPE, HTTP_RELAY_NO_RESPONSE);
+}
+
 /* Tests whether retry_on discards the response, and reports the result to the retry budget. */
 static bool is_retried(const struct http_exchange *x, unsigned status)
 {
@@ -241,17 +261,8 @@ static bool is_retried(const struct http_exchange *x, unsigned status)
 
 static void sample(struct http_exchange *x, uint8_t *slot, struct span response)
 {
-	/* After a large upload, the buffer holds part of the body in place of the head. */
-	struct span sent =
-		x->proxy->replayable ? http_buffer_held(x->proxy->to_server) : span_of(NULL, 0);
-	struct proxyproto header;
-
-	if (x->proxy->is_hop) /* the member that serves the request samples it */
-		return;
-	if (sent.n > 0 && x->proxy->has_proxy_header &&
-		proxyproto_parse(sent, &header) == PROXYPROTO_DONE)
-		sent = span_of(sent.p + header.consumed, sent.n - header.consumed);
-	http_sample(x, slot, sent, response);
+	if (!x->proxy->is_hop) /* the member that serves the request samples it */
+		http_sample(x, slot, head_writer_sent(x), response);
 }
 
 static enum http_relay_state read_filtered(struct http_exchange *x);
@@ -288,6 +299,8 @@ static enum http_relay_state take_head(struct http_exchange *x)
 
 	if (!http_reply_validate(&x->head, bytes, asked, &reply, &why))
 		return reject_head(x, why);
+	if (has_misread(x, reply.status))
+		return send_again(x);
 	if (x->asks_tunnel && !is_valid_tunnel_response(x, bytes, &reply))
 		return reject_head(x, reply.status == 101 ? "wrong Upgrade or Sec-WebSocket-Accept"
 							  : "2xx in place of 101 for a WebSocket");
@@ -398,7 +411,7 @@ static enum http_relay_state read_head(struct http_exchange *x)
 			case HTTP_HEAD_DONE:
 				return take_head(x);
 			case HTTP_HEAD_BAD:
-				return HTTP_RELAY_SERVER_BAD;
+				return has_misread(x, 0) ? send_again(x) : HTTP_RELAY_SERVER_BAD;
 			case HTTP_HEAD_MORE:
 				if (u->is_stream) /* another read would return the same bytes */
 					return reject_head(x, "the head is incomplete");

@@ -127,6 +127,7 @@ static bool time_out(struct http_exchange *x)
 	} else if (pauses_after_close(x) && restart_extends_pause(x)) {
 		http_exchange_enter(x, HTTP_PHASE_BACKOFF);
 	} else if (x->phase == HTTP_PHASE_BACKOFF) {
+		p->needs_restart = p->cut_off_sent_at.us != 0;
 		balancer_forget_tries(&p->dispatch.choice);
 		http_proxy_choose_again(x);
 	} else if (!p->upstream->connected && slow_handshake_may_extend(x)) {

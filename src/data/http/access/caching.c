@@ -28,7 +28,6 @@ void http_caching_mark_private(struct http_exchange *x, struct http_response *re
 {
 	const struct span name = span_str("Cache-Control");
 
-	response->edits.pool = http_conn_pool(x->conn);
 	for (unsigned i = 0; i < x->head.n_fields; i++) {
 		const struct http_field *field = &x->head.fields[i];
 		uint8_t value[64];

@@ -14,6 +14,7 @@
 #include "data/proxy/members/hop_choice.h"
 #include "data/proxy/members/spread.h"
 #include "data/proxy/pool.h"
+#include "data/proxy/restart/cut_off.h"
 #include "data/proxy/restart/wait.h"
 #include "net/stream.h"
 #include "runtime/route.h"
@@ -663,6 +664,9 @@ enum http_proxy_state hop_failed(struct http_exchange *x, int error)
 	bool is_declined = p->signal == HOP_DECLINED, is_closing = p->signal == HOP_CLOSING;
 	bool is_unsent = !u || !u->connected;
 	bool may_be_processed = !is_unsent && !is_declined && !is_closing;
+	bool may_repeat =
+		http_method_is_safe(x->request.method) ||
+		(http_method_is_idempotent(x->request.method) && !cut_off_has_happened(x, error));
 	/* Only this connection has failed, so a new one to the same member may work. */
 	bool is_stale = is_closing || (u && !is_declined && error != ETIMEDOUT &&
 					      error != ECONNREFUSED && (u->reused || is_unsent));
@@ -677,8 +681,7 @@ enum http_proxy_state hop_failed(struct http_exchange *x, int error)
 	 * idempotent forbid a repeat. */
 	x->deliveries += may_be_processed && (!is_stale || p->refusals > 0);
 	if (!p->replayable || !x->received || !x->hop || x->deliveries > x->hop->retries ||
-		(may_be_processed &&
-			(x->hop->retries == 0 || !http_method_is_idempotent(x->request.method))))
+		(may_be_processed && (x->hop->retries == 0 || !may_repeat)))
 		return http_proxy_give_up(
 			x, error == ETIMEDOUT ? 504 : 502, END_SERVER_RESET, NULL);
 	if (is_stale && p->refusals++ == 0) {

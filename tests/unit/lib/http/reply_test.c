@@ -116,3 +116,29 @@ Test(http_reply, sloppy_response_is_accepted_without_reuse)
 	expect_body("Content-Length: 5\r\nBad Name: a\r\n b\r\n", HTTP_BODY_LENGTH, false);
 	cr_expect_eq(head.n_fields, 1);
 }
+
+Test(http_reply, headers_that_allow_caching)
+{
+	static const struct {
+		const char *name, *value;
+		bool allows;
+	} rows[] = {
+		{"Cache-Control", "max-age=60", true},
+		{"cache-control", "Public", true},
+		{"Cache-Control", "max-age=0, s-maxage=600", true},
+		{"Cache-Control", "no-cache, stale-if-error=60", true},
+		{"Cloudflare-CDN-Cache-Control", "max-age=60", true},
+		{"Surrogate-Control", "max-age=60", true},
+		{"Expires", "Thu, 31 Dec 2037 23:55:55 GMT", true},
+		{"Cache-Control", "max-age=0, must-revalidate", false},
+		{"Cache-Control", "max-age=60, no-store", false},
+		{"Cache-Control", "private=\"Set-Cookie\"", false},
+		{"Strict-Transport-Security", "max-age=60", false},
+	};
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+		cr_expect_eq(
+			http_header_allows_caching(span_str(rows[i].name), span_str(rows[i].value)),
+			rows[i].allows, "%s: %s", rows[i].name, rows[i].value);
+	cr_expect(http_header_allows_caching(span_str("Cache-Control"), span_of(NULL, 0)));
+}

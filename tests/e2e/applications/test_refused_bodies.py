@@ -59,9 +59,9 @@ def test_visitors_of_a_cdn_share_no_such_connection(bed):
 def test_errors_of_an_ordinary_server_cost_no_connection(bed):
     """Each visitor loads pages, misses some, and gets an error for some forms. One connection serves them all."""
     chance = random.Random(1)
+    kinds = [("/read/200", None), ("/read/404", None), ("/read/401", "a=b"), ("/read/422", "a=b"), ("/read/200", "a=b")]
     for _ in range(10):
         with connect() as visitor:
-            for path, body in [*chance.choices([("/read/200", None), ("/read/404", None), ("/read/401", "a=b"),
-                                                ("/read/422", "a=b"), ("/read/200", "a=b")], k=20), ("/read/200", None)]:
+            for path, body in [*chance.choices(kinds, k=20), kinds[0]]:
                 assert ask(visitor, path, body)[0] == int(path[-3:])
     assert list(collections.Counter(bed.ports).values()) == [210]

@@ -51,8 +51,8 @@ def bed(authority, tmp_path):
 
 def node(bed, port=8080, timeout=2500, keep_alive=60000):
     (bed.folder / "app.js").write_text(NODE)
-    return bed.program(f"node{port}", port, "node", *map(str, [bed.folder / "app.js", port, bed.folder / "runs", timeout,
-                                                               keep_alive]))
+    arguments = [bed.folder / "app.js", port, bed.folder / "runs", timeout, keep_alive]
+    return bed.program(f"node{port}", port, "node", *map(str, arguments))
 
 
 def serve(bed, ports=(8080,), keys=""):

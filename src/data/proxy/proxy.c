@@ -118,8 +118,9 @@ static enum http_proxy_state unserved(
 	if (x->deliveries > 0 && !may_resend(x, x->deliveries))
 		return give_up(x, status ? status : 502, reason, NULL);
 	/* A forwarded request is never forwarded again. It returns to its sender, which tries the
-	 * rest. */
-	if (http_hop_may_decline(x)) {
+	 * rest. After a cut-off, it first finds out whether the server still runs, or it could come back. */
+	if (http_hop_may_decline(x) &&
+		(status != 0 || x->proxy->cut_off_sent_at.us == 0 || cut_off_has_restarted(x))) {
 		leave(x, false);
 		http_relay_forget_request(x);
 		http_hop_decline(x, reason);

@@ -249,6 +249,35 @@ def test_retries_limit_the_deliveries_on_all_nodes_together(labs, retries, is_dr
     assert [lab.applications[node.name, A].requests.count("DELETE") for node in lab.nodes] == expected
 
 
+class TimesOut(Handler):
+    def do_DELETE(self):
+        self.server.requests.append(self.command)
+        time.sleep(2.3)
+        self.close_connection = True
+
+    do_OPTIONS = do_DELETE
+
+
+@pytest.mark.parametrize("keys", ["", 'restart_wait = "1m";'])
+def test_no_server_gets_a_request_again_that_it_has_cut_off(labs, keys):
+    lab = labs(applications=applications(UNCHECKED + keys))
+    for node in lab.nodes:
+        lab.start_application(node, A, TimesOut)
+    lab.start()
+
+    def runs(method):
+        for node in lab.nodes:
+            lab.applications[node.name, A].requests.clear()
+        with lab.connect() as connection:
+            connection.peer.request(method, "/")
+            assert connection.peer.getresponse().status == 502
+        return [lab.applications[node.name, A].requests.count(method) for node in lab.nodes]
+
+    assert [runs("DELETE"), runs("OPTIONS")] == [[1, 0], [1, 1]]
+    drain(lab, lab.nodes[0])
+    assert runs("OPTIONS") == [0, 1]
+
+
 def test_request_that_no_server_got_is_forwarded_without_retries(labs):
     lab = labs(applications=applications(f"{UNCHECKED} retries = 0;")).start()
     lab.stop_application(lab.nodes[0], A)

@@ -54,7 +54,8 @@ def test_two_backends_with_one_sticky_cookie(lab, host, sticky, is_broken):
 
 
 @pytest.mark.parametrize("location, is_broken", [
-    ("http://{host}:{app}/page/", True),
+    ("http://{host}:{app}/login", True),
+    ("http://{host}:{app}/page/", False),  # the proxy repairs this one
     ("http://127.0.0.1:{app}/page/", True),
     ("https://localhost:{app}", True),
     ("http://{host}:{listener}/page/", False),

@@ -166,3 +166,15 @@ def test_ignored_flags_and_variables_cause_no_difference(tmp_path):
 def test_unclear_source_publishes_no_private_container(tmp_path, files, port):
     result = run_import(tmp_path, files)
     assert (result.returncode, outcome(result)) == (1, ([port], False)), result.stderr
+
+
+@pytest.mark.parametrize("is_list", [True, False])
+@pytest.mark.parametrize("value, status, is_exposed", [("false", 0, False), ("true", 0, True), (None, 1, False)])
+def test_variable_without_a_value_comes_from_the_shell(tmp_path, monkeypatch, is_list, value, status, is_exposed):
+    name = "TRAEFIK_PROVIDERS_DOCKER_EXPOSEDBYDEFAULT"
+    variables = as_variables(settings(1002, True)) | {name: None}
+    listed = [key if text is None else f"{key}={text}" for key, text in variables.items()]
+    if value:
+        monkeypatch.setenv(name, value)
+    result = run_import(tmp_path, compose(environment=listed if is_list else variables))
+    assert (result.returncode, outcome(result)) == (status, (["1002"], is_exposed)), result.stderr

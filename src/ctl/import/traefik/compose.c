@@ -83,11 +83,14 @@ static void read_command(struct flags *f, const struct node *command)
 static void read_environment(struct flags *f, const struct node *environment)
 {
 	for (const struct node *n = environment->first; n; n = n->next) {
+		const char *name = n->key ? n->key : n->text;
 		char *flag = arena_printf(f->source->arena, "%s%s%s", n->key ? n->key : "",
 			n->key ? "=" : "", n->text);
 
 		if (strncmp(flag, "TRAEFIK_", strlen("TRAEFIK_")) != 0)
 			continue;
+		if (n->key ? n->type == NODE_NULL : !strchr(flag, '=')) /* it comes from the shell */
+			flag = arena_printf(f->source->arena, "%s=$%s", name, name);
 		flag += strlen("TRAEFIK");
 		for (char *p = flag; *p && *p != '='; p++)
 			*p = (char)(*p == '_' ? '.' : tolower((unsigned char)*p));

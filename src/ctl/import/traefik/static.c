@@ -173,7 +173,8 @@ static void read_docker(struct traefik *t, struct node *node)
 	endpoint = traefik_string(&s.o, "endpoint");
 	t->has_docker_socket = !endpoint[0] || text_ends(endpoint, "/run/docker.sock");
 	section_copy_string(&s, "network", docker, "network");
-	is_exposed = traefik_flag(&s.o, "exposedbydefault", true);
+	/* An empty value comes from a variable that only Compose knows. */
+	is_exposed = traefik_flag(&s.o, "exposedbydefault", !node_find(node, "exposedByDefault"));
 	if (is_exposed && node_child(t->root, DOCUMENT_UNCERTAIN)) {
 		is_exposed = false;
 		import_report(t->im, IMPORT_DIFFERS, node->at,

@@ -3,6 +3,7 @@
 #include "config/discovery.h"
 #include "control/backends/health/shared_health.h"
 #include "control/backends/servers/servers.h"
+#include "control/backends/servers/skipping.h"
 #include "control/core/timer.h"
 #include "control/core/urgent.h"
 #include "control/lifecycle/handoff_channel.h"
@@ -228,6 +229,8 @@ static bool is_settled(const struct subsystems *s)
 	const struct config *c = s->process->config;
 
 	if (c->discovery.is_unconfirmed && !discovery_is_settled(s->discovery))
+		return false;
+	if (servers_await_first_checks(s->servers, mono_now()))
 		return false;
 	return c->cluster.n_peers == 0 || (shared_health_is_settled(s->shared_health) &&
 						  shared_config_is_settled(s->shared_config));

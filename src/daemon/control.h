@@ -14,7 +14,8 @@ struct control *control_new(const struct subsystems *given, struct generation *f
 bool control_open(struct control *c, char *why, size_t why_size);
 /* Runs the loop until this node or a peer has checked every server, for at most a second, so that the first clients
  * avoid dead servers. A node with `shared` also catches up in that time. Those two need peers. With or without them,
- * the node waits as long for the addresses of its containers. Call before the workers start. */
+ * the node waits as long for the addresses of its containers, and for checks that may tell a primary from its
+ * replicas. Call before the workers start. */
 void control_await_health(struct control *c);
 /* Completes a hot upgrade with the old process's cluster membership, final counters and mirrored connections. */
 void control_join(struct control *c);

@@ -4,6 +4,7 @@
 #ifndef RUNTIME_MESSAGE_H
 #define RUNTIME_MESSAGE_H
 
+#include "base/mono.h"
 #include "mailbox/mailbox.h"
 #include "net/addr.h"
 #include "outlier/page.h"
@@ -50,6 +51,7 @@ struct worker_command {
 	enum worker_command_kind kind;
 	enum end_reason reason;
 	uint32_t server;
+	struct mono since; /* WORKER_CLOSE_SERVER spares the TCP connections that began earlier */
 	uint32_t max;
 	uint32_t socket;
 	struct addr address;

@@ -70,7 +70,7 @@ static json_t *server_text(const struct handoff_deps *deps, const struct server 
 		json_array_append_new(by_status, json_integer((json_int_t)s->checks_by_status[i]));
 	return json_pack(
 		"{s:s,s:s,s:i,s:i,s:i,s:b,s:b,s:i,s:i,s:I,s:s,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,s:I,"
-		"s:I,s:i,s:b,s:b,s:o,s:o}",
+		"s:I,s:I,s:i,s:b,s:b,s:o,s:o}",
 		"backend", s->backend->conf->name, "server", s->name, "score", s->health.score,
 		"rise", s->health.rise, "fall", s->health.fall, "checked", s->checks_enabled,
 		"judged", s->has_result, "status", (int)r->status, "code", r->code, "duration_us",
@@ -81,8 +81,9 @@ static json_t *server_text(const struct handoff_deps *deps, const struct server 
 		"down_since", (json_int_t)s->down_since.us, "down_total_us",
 		(json_int_t)s->down_total_us, "checks_failed", (json_int_t)s->checks_failed,
 		"checks_passed", (json_int_t)s->checks_passed, "times_down",
-		(json_int_t)s->times_down, "hint", (int)r->hint, "detail_is_cause",
-		r->detail_is_cause, "unresolved", s->unresolved, "by_status", by_status, "counters",
+		(json_int_t)s->times_down, "passed_at", (json_int_t)s->passed_at.us, "hint",
+		(int)r->hint, "detail_is_cause", r->detail_is_cause, "unresolved", s->unresolved,
+		"by_status", by_status, "counters",
 		counters(deps, sum_server, s->id, &sampler_cleared(deps->sampler)->servers[s->id],
 			SERVER_COUNTERS));
 }
@@ -269,12 +270,18 @@ static void load_server(const struct handoff_deps *deps, const json_t *o)
 {
 	struct server *s = find_server(deps, o);
 
-	if (!s || s->unresolved || json_is_true(json_object_get(o, "unresolved")))
+	if (!s)
+		return;
+	/* Release 0.7.0 tells only whether the server has ever passed. */
+	s->passed_at.us = json_object_get(o, "passed_at") ? number(o, "passed_at")
+							  : number(o, "checks_passed") > 0;
+	if (s->unresolved || json_is_true(json_object_get(o, "unresolved")))
 		return;
 	s->backend->is_stale = true;
 	load_health(&s->health, o);
 	s->has_result = json_is_true(json_object_get(o, "judged"));
 	load_check(s, o);
+	s->runs_since_pass = s->passed_at.us && !check_failed_to_connect(s->last_check.status);
 	s->last_change.us = number(o, "change");
 	s->last_change_wall_us = number(o, "change_wall_us");
 	s->up_since.us = number(o, "up_since");

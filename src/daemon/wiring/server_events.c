@@ -72,14 +72,20 @@ static void on_server_close(void *arg, uint32_t server, enum servers_close what)
 {
 	static const enum worker_command_kind kinds[] = {[CLOSE_IDLE] = WORKER_CLOSE_IDLE,
 		[CLOSE_UNANSWERED] = WORKER_REDISPATCH,
+		[CLOSE_TRIED] = WORKER_CLOSE_SERVER,
 		[CLOSE_ALL] = WORKER_CLOSE_SERVER};
 	const struct subsystems *all = arg;
+	const struct server *s = servers_by_id(all->servers, server);
 	struct worker_command command = {
 		.kind = kinds[what],
 		.server = server,
 		.reason = END_SERVER_SHUTDOWN,
 	};
 
+	if (what == CLOSE_TRIED && !s)
+		return;
+	if (what == CLOSE_TRIED)
+		command.since = s->tried_since;
 	workers_broadcast(all->workers, &command);
 }
 

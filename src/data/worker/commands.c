@@ -37,7 +37,8 @@ static bool close_one(struct conn *c, void *arg)
 {
 	const struct worker_command *o = arg;
 	bool wanted = o->kind == WORKER_CLOSE_ALL || o->kind == WORKER_STOP ||
-		      (o->kind == WORKER_CLOSE_SERVER && uses_server(c, o->server)) ||
+		      (o->kind == WORKER_CLOSE_SERVER && uses_server(c, o->server) &&
+			      c->started.us >= o->since.us) ||
 		      (o->kind == WORKER_CLOSE_BANNED && is_banned(c)) ||
 		      (o->kind == WORKER_CLOSE_SESSION && conn_number(c) == o->session);
 

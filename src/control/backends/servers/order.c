@@ -92,7 +92,8 @@ void servers_close_backups(struct servers *s, const struct server *srv)
 	const struct backend *b = srv->backend;
 
 	/* During a reload or a DNS change, the order is incomplete and the overrides are not yet applied. */
-	if (b->conf->on_primary_up != ON_GONE_CLOSE || !server_is_usable(srv) || b->is_reloading)
+	if (b->conf->on_primary_up != ON_GONE_CLOSE || !server_is_usable(srv) || srv->is_skipped ||
+		b->is_reloading)
 		return;
 	for (size_t i = 0; i < b->n_servers; i++)
 		if (displaces(srv, b->servers[i]))

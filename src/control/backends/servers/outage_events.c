@@ -1,6 +1,7 @@
 #include "control/backends/servers/outage_events.h"
 
 #include "config/discovery.h"
+#include "control/backends/servers/skipping.h"
 #include "control/backends/servers/table_internal.h"
 #include "explain/forwarding.h"
 #include "runtime/forwarding/table.h"
@@ -102,13 +103,20 @@ static void report_down(struct servers *s, const struct backend *b, const char *
 			b->conf->name);
 	else if (b->failing_open)
 		servers_announce(s, LOG_LEVEL_WARNING,
-			"%s has no server left: trying all servers not in maintenance or drain "
-			"anyway; \"show health\" shows why each is down",
-			b->conf->name);
+			"%s has no server left: trying %s; \"show health\" shows why each is down",
+			b->conf->name,
+			backend_skips_servers(b)
+				? "only the servers that passed their check last"
+				: "all servers not in maintenance or drain anyway");
 	else if (b->conf->on_all_down == ALL_DOWN_REFUSE)
 		servers_announce(s, LOG_LEVEL_WARNING,
 			"%s has no server left: its clients are refused; \"show health\" shows why "
 			"each is down",
+			b->conf->name);
+	else if (backend_skips_servers(b))
+		servers_announce(s, LOG_LEVEL_WARNING,
+			"%s has no server left: its clients are refused; the ready servers failed "
+			"their check while another passed, so they may be replicas",
 			b->conf->name);
 	else if (b->n_servers == 0)
 		servers_announce(s, LOG_LEVEL_WARNING,

@@ -3,6 +3,7 @@
 #include "control/backends/servers/order.h"
 #include "control/backends/servers/outage_events.h"
 #include "control/backends/servers/restart.h"
+#include "control/backends/servers/skipping.h"
 #include "control/backends/servers/snapshot_build_internal.h"
 #include "control/backends/servers/table_internal.h"
 #include "log/log.h"
@@ -80,6 +81,7 @@ static void update_availability(struct servers *s, struct backend *b, struct mon
 void servers_update_backend(struct servers *s, struct backend *b, struct mono now)
 {
 	servers_update_restart(s, b, now);
+	backend_update_skipping(b, now);
 	update_availability(s, b, now);
 }
 
@@ -185,10 +187,15 @@ static void record_result(struct servers *s, struct server *srv, const struct ch
 	bool ok = check_statuses[r->status].ok;
 	bool was_doubtful =
 		!srv->has_result || srv->health.score < srv->health.rise + srv->health.fall - 1;
+	bool may_change_skipping = !srv->has_result || srv->backend->down_since.us != 0;
 	enum health_change change;
 	int crossed;
 
 	srv->has_result = true;
+	if (ok)
+		srv->passed_at = now;
+	if (ok || check_failed_to_connect(r->status))
+		srv->runs_since_pass = ok;
 	if (ok)
 		srv->checks_passed++;
 	else if (srv->health.score > 0)
@@ -201,6 +208,9 @@ static void record_result(struct servers *s, struct server *srv, const struct ch
 		change = HEALTH_WENT_DOWN;
 	srv->is_new = false;
 	if (server_await_after(s, srv, r) && change == HEALTH_UNCHANGED)
+		servers_update_and_publish(s, srv->backend, now);
+	if (change == HEALTH_UNCHANGED && may_change_skipping &&
+		backend_update_skipping(srv->backend, now))
 		servers_update_and_publish(s, srv->backend, now);
 	/* Retries take clients to the backups before a failing server counts as down. */
 	if (change == HEALTH_UNCHANGED && ok && was_doubtful)
@@ -226,6 +236,8 @@ void servers_check(
 	srv->checks_by_status[r->status]++;
 	if (r->status != CHECK_SOCKET)
 		record_result(s, srv, r, "", now);
+	if (r->status != CHECK_SOCKET && !check_statuses[r->status].ok)
+		servers_close_tried(s, srv, now);
 	if (check_was_closed(r))
 		servers_note_close(s, srv, now);
 	if (check_statuses[r->status].ok && server_is_awaited(srv) && server_is_up(srv) &&
@@ -342,7 +354,7 @@ void servers_set_peers_up(struct servers *s, struct server *srv, bool up)
 	if (srv->peers_up == up)
 		return;
 	srv->peers_up = up;
-	if (srv->backend->failing_open)
+	if (srv->backend->failing_open || srv->is_skipped)
 		servers_update_and_publish(s, srv->backend, mono_now());
 }
 

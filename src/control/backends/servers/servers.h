@@ -144,9 +144,14 @@ struct server {
 	enum server_presence presence;
 	bool was_gone;	   /* with PRESENCE_CLOSING: just before that */
 	bool is_held_back; /* it is awaited, and gets no requests beside the ready servers */
-	bool peers_up;	   /* a live peer reports it as up */
-	bool refuses_vip;  /* see health/vip_checks.h */
-	int tls_error;	   /* of the last failed handshake that was logged; 0: none */
+	bool is_skipped;   /* it gets no clients, because another server is better (skipping.h) */
+	bool was_tried; /* it may have got clients since tried_since, without passing its check */
+	bool runs_since_pass; /* it has passed a check, and no connect has failed since */
+	struct mono tried_since;
+	struct mono passed_at; /* of the last check that it passed, or zero */
+	bool peers_up;	       /* a live peer reports it as up */
+	bool refuses_vip;      /* see health/vip_checks.h */
+	int tls_error;	       /* of the last failed handshake that was logged; 0: none */
 	struct mono tls_error_at;
 	struct check_result last_check;
 	struct mono last_check_at; /* zero before the first check */
@@ -178,8 +183,9 @@ struct backend {
 	uint16_t slot;
 	const struct config_backend *conf;
 	const struct backend_route *http_routes; /* in configuration order; NULL: none */
-	struct server **servers;		 /* sorted by rank, except during a batch */
-	struct server **by_name;		 /* the same servers; see servers_named() */
+	bool has_tcp_listener;
+	struct server **servers; /* sorted by rank, except during a batch */
+	struct server **by_name; /* the same servers; see servers_named() */
 	size_t n_servers;
 	unsigned next_number;
 	bool is_unsorted, is_reloading;	     /* private to order.c */
@@ -210,6 +216,7 @@ enum servers_close {
 	CLOSE_NOTHING,
 	CLOSE_IDLE,	  /* pooled HTTP connections */
 	CLOSE_UNANSWERED, /* connections without a response, which are redispatched */
+	CLOSE_TRIED,	  /* connections that began at the server's tried_since or later */
 	CLOSE_ALL,
 };
 

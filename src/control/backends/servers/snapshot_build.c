@@ -10,16 +10,21 @@
 /* Slow start scales all weights of the backend, so that a weight of 1 can ramp up too. */
 enum { SLOW_START_SCALE = 16 };
 
+static bool is_left_out(const struct server *s)
+{
+	return s->is_held_back || s->is_skipped;
+}
+
 static bool is_ready(const struct server *s)
 {
-	return s->admin == SERVER_READY && s->weight > 0 && !s->unresolved && !s->is_held_back;
+	return s->admin == SERVER_READY && s->weight > 0 && !s->unresolved && !is_left_out(s);
 }
 
 static bool has_usable(const struct backend *b, bool backup)
 {
 	for (size_t i = 0; i < b->n_servers; i++)
 		if (b->servers[i]->backup == backup && server_is_usable(b->servers[i]) &&
-			!b->servers[i]->is_held_back)
+			!is_left_out(b->servers[i]))
 			return true;
 	return false;
 }
@@ -46,7 +51,7 @@ enum backend_choice snapshot_choice(const struct backend *b)
 static const struct server *first_usable(const struct backend *b)
 {
 	for (size_t i = 0; i < b->n_servers; i++)
-		if (server_is_usable(b->servers[i]) && !b->servers[i]->is_held_back)
+		if (server_is_usable(b->servers[i]) && !is_left_out(b->servers[i]))
 			return b->servers[i];
 	return NULL;
 }
@@ -139,7 +144,7 @@ enum tier { TIER_CHOSEN, TIER_BACKUP, TIER_KEPT, TIER_NONE };
 static enum tier tier_of(
 	const struct backend *b, const struct server *s, enum backend_choice choice)
 {
-	if (s->is_held_back)
+	if (is_left_out(s))
 		return TIER_NONE;
 	if (is_chosen(b, s, choice))
 		return TIER_CHOSEN;

@@ -240,17 +240,30 @@ static struct backend_route *link_listener(
 	return room;
 }
 
+static void link_tcp_listener(struct servers *s, const struct config_listener *l)
+{
+	if (l->default_backend >= 0)
+		s->backends[l->default_backend]->has_tcp_listener = true;
+	for (size_t i = 0; i < l->n_routes; i++)
+		if (l->routes[i].backend >= 0)
+			s->backends[l->routes[i].backend]->has_tcp_listener = true;
+}
+
 void server_table_link_routes(struct servers *s, struct backend_route *room)
 {
 	const struct config *c = s->generation->config;
 
 	free(s->http_routes);
 	s->http_routes = room;
-	for (size_t i = 0; i < s->n_backends; i++)
+	for (size_t i = 0; i < s->n_backends; i++) {
 		s->backends[i]->http_routes = NULL;
+		s->backends[i]->has_tcp_listener = false;
+	}
 	for (size_t i = c->n_listeners; i-- > 0;)
 		if (c->listeners[i].mode == MODE_HTTP)
 			room = link_listener(s, &c->listeners[i], room);
+		else if (c->listeners[i].mode == MODE_TCP)
+			link_tcp_listener(s, &c->listeners[i]);
 }
 
 /* --- the table --- */

@@ -5,6 +5,7 @@
 #include "config/reader/units.h"
 #include "control/backends/servers/outage_events.h"
 #include "control/backends/servers/restart.h"
+#include "control/backends/servers/skipping.h"
 #include "control/core/process.h"
 #include "control/failover/vip/vip.h"
 #include "control/monitoring/failures/advice.h"
@@ -574,6 +575,9 @@ static void report_unusable(const struct pass *p, const struct backend *b)
 		"; it works on another node, but the VIP stays here while any server works: to "
 		"move it for this service, check the service in cluster.track";
 	const char *node = backend_forwarded_to(p->deps->servers, b);
+	const char *trying = backend_skips_servers(b)
+				     ? ": trying only the servers that passed their check last"
+				     : ": trying all ready servers anyway";
 
 	if (node)
 		problems_add(p->list, &problem_backend_down, b->conf->name,
@@ -582,9 +586,7 @@ static void report_unusable(const struct pass *p, const struct backend *b)
 		problems_add(p->list, &problem_backend_down, b->conf->name,
 			"no usable server%s%s%s",
 			b->restart.state == RESTART_EXPIRED ? ", and restart_wait has expired" : "",
-			b->failing_open && !holds_requests(b) && !b->conf->files
-				? ": trying all ready servers anyway"
-				: "",
+			b->failing_open && !holds_requests(b) && !b->conf->files ? trying : "",
 			vip_holds_without(p->deps->vip, b->index) ? track_advice : "");
 }
 

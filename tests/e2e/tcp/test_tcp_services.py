@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from harness.lab import wait_until
 from harness.labs.tcp_lab import backend, config, listener, running
 from harness.peers.sessions import postgres, program, server, session, sshd
 
@@ -58,3 +59,27 @@ def test_redis(bed, authority):
                 redis, "--bind", "127.0.0.1", "--port", "7000", "--save", ""):
         check_sessions_survive(bed, "CLIENT ID", [*cli, "-p", "8000"],
                                [*cli, "-p", "8001", "--tls", "--cacert", authority.pem])
+
+
+def test_diagnose_of_a_site_leaves_out_the_database_listeners(authority, tmp_path):
+    closed = 'allow = ["192.0.2.0/24"];'
+    text = config([
+        '{ name = "web"; mode = "http"; bind = ["ADDRESS:8000"]; deny = ["127.0.0.2/32"];'
+        '  routes = ({ host = "site.test"; respond = { body = "here"; }; }); }',
+        listener("plain-db", 8001, "db", closed),
+        listener("tls-db", 8002, "db", closed + 'tls = { certificates = ["CERTIFICATE"]; };'),
+        f'{{ name = "sni-db"; bind = ["ADDRESS:8003"]; {closed} routes = ({{ sni = "db.test"; backend = "db"; }}); }}',
+    ], [backend("db", 7000)])
+    with running(authority, tmp_path, text) as bed:
+        def listed(name):
+            return set(re.findall(r"- listener ([\w-]+)", bed.balancer.ask(f"diagnose {name}")))
+
+        for port in range(8000, 8004):
+            with contextlib.suppress(ConnectionError):
+                bed.dial(port, "127.0.0.2").recv(1)
+        wait_until(lambda: "web" in listed("site.test") and "plain-db" in listed("plain-db"), what="the failures")
+        assert listed("site.test") == {"web"}
+        assert "tls-db" not in bed.balancer.ask("diagnose site.test")
+        assert listed("plain-db") == {"plain-db"}
+        assert "tls-db" in listed("tls-db") and "sni-db" in listed("db.test")
+        assert "no certificate of tls-db covers the name" in bed.balancer.ask("diagnose other.test")

@@ -36,6 +36,7 @@ static void diagnosis_free(void *state)
 	diagnose_resolve_free(d->resolution);
 	worker_query_free(d->worker_query);
 	json_decref(d->subjects);
+	json_decref(d->unrelated);
 	textbuf_release(&d->first_findings);
 	textbuf_release(&d->findings);
 	textbuf_release(&d->others);
@@ -359,19 +360,6 @@ static bool diagnose_http(
 	return diagnose_action(cmd, d, &l->routes[route]) || served;
 }
 
-static bool is_plain_tcp(const struct config_listener *l)
-{
-	return l->mode == MODE_TCP && !l->tls;
-}
-
-static bool has_only_plain_tcp(const struct config *c)
-{
-	for (size_t i = 0; i < c->n_listeners; i++)
-		if (!is_plain_tcp(&c->listeners[i]))
-			return false;
-	return c->n_listeners > 0;
-}
-
 static bool diagnose_tcp(struct command *cmd, struct diagnosis *d, const struct config_listener *l)
 {
 	if (l->default_backend < 0) {
@@ -438,7 +426,7 @@ static bool diagnose_listener(struct command *cmd, struct diagnosis *d, size_t i
 		diagnose_mirroring(cmd, d);
 	if (l->mode == MODE_HTTP)
 		return diagnose_http(cmd, d, l, index);
-	if (is_plain_tcp(l))
+	if (diagnose_is_plain_tcp(l))
 		return diagnose_tcp(cmd, d, l);
 	if (l->non_tls_backend >= 0) {
 		textbuf_str(cmd->out, "  non_tls_backend: for clients that do not start TLS\n");
@@ -597,21 +585,24 @@ static void write_findings(struct command *cmd, const struct diagnosis *d)
 			d->n_others - OTHERS_SHOWN);
 }
 
-/* Returns whether anything serves the name. Plain TCP has no host names, so such a listener is
- * selected by its own name, or if there is no other kind. */
+/* Returns whether anything serves the name. */
 static bool diagnose_name(struct command *cmd, struct diagnosis *d)
 {
 	const struct config *c = cmd->deps->process->config;
-	bool served = false, shows_tcp = has_only_plain_tcp(c);
+	bool served = false, shows_tcp = diagnose_has_only_plain_tcp(c);
 
-	for (size_t i = 0; i < c->n_listeners; i++)
-		if (is_plain_tcp(&c->listeners[i]) &&
-			strcasecmp(c->listeners[i].name, d->sent) == 0)
-			return diagnose_listener(cmd, d, i);
-	for (size_t i = 0; i < c->n_listeners; i++)
-		if (shows_tcp || !is_plain_tcp(&c->listeners[i]))
-			served |= diagnose_listener(cmd, d, i);
-	if (!diagnose_nodes(cmd, d))
+	for (size_t i = 0; i < c->n_listeners; i++) {
+		const struct config_listener *l = &c->listeners[i];
+		bool is_shown = diagnose_shows_listener(cmd, d, i);
+		bool serves = is_shown && diagnose_listener(cmd, d, i);
+		char name[sizeof(((struct failure *)0)->listener)];
+
+		served |= serves;
+		snprintf(name, sizeof(name), "%s", l->name);
+		if (!is_shown || (!serves && l->mode != MODE_HTTP))
+			json_object_set_new_nocheck(d->unrelated, name, json_true());
+	}
+	if (diagnose_named_tcp_listener(d, c) || !diagnose_nodes(cmd, d))
 		return served || shows_tcp;
 	/* Balancers may send a backend node only the hosts that it serves. */
 	if (!served && !shows_tcp && c->n_listeners > 0)
@@ -708,7 +699,8 @@ static void run_diagnose(struct command *cmd)
 	cmd->state_free = diagnosis_free;
 	d->check = check_first || strcmp(cmd->args[2], "--check") == 0;
 	d->subjects = json_object();
-	if (!d->subjects)
+	d->unrelated = json_object();
+	if (!d->subjects || !d->unrelated)
 		return command_error(cmd, "Out of memory.");
 	if (idna_to_ascii(span_of(word, strcspn(word, "/")), d->sent, &wrong) != IDNA_OK ||
 		hostname_normalize(span_str(d->sent), d->normal) < 0)

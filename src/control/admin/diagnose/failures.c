@@ -413,7 +413,8 @@ static void judge_failures(struct report *r, bool by_clients)
 			n - HOST_FAILURES_SHOWN, r->d->normal);
 }
 
-/* A TCP listener is diagnosed by its own name. Elsewhere such a failure may concern any host. */
+/* A TCP listener is diagnosed by its own name. Elsewhere such a failure may concern any host that the
+ * listener can serve. */
 static void judge_hostless(struct report *r, bool by_clients)
 {
 	unsigned n = 0;
@@ -425,6 +426,7 @@ static void judge_hostless(struct report *r, bool by_clients)
 
 		if (f->host[0] || i->row.recent == 0 ||
 			(failure_blame(f) == BLAME_CLIENT) != by_clients ||
+			(!is_meant && json_object_get(r->d->unrelated, f->listener)) ||
 			(!is_meant && f->backend[0] &&
 				!json_object_get(r->d->subjects, f->backend)) ||
 			n++ >= (is_meant ? HOST_FAILURES_SHOWN : OTHER_FAILURES_SHOWN))

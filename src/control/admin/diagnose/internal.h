@@ -68,6 +68,7 @@ struct diagnosis {
 	unsigned n_untried, n_trials, n_tests, n_followups, n_running;
 
 	json_t *subjects;   /* the subjects and kinds of problem that concern the name, as keys */
+	json_t *unrelated;  /* the listeners that cannot serve the name, as a failure names them */
 	bool is_named;	    /* a problem names the host */
 	unsigned explained; /* the symptoms that have a finding, as bits */
 	bool has_no_root;   /* visitors are served, but never at "/" */
@@ -136,6 +137,16 @@ bool diagnose_is_passed_through(struct command *cmd, const struct diagnosis *d);
  * its clients. Returns NULL if they can reach `l`. */
 const struct config_listener *diagnose_bypassed_by(
 	struct command *cmd, const struct diagnosis *d, const struct config_listener *l);
+
+/* tcp_listeners.c. Plain TCP has no host names, so such a listener is selected by its own name, or if
+ * there is no other kind. */
+bool diagnose_is_plain_tcp(const struct config_listener *l);
+bool diagnose_has_only_plain_tcp(const struct config *c);
+const struct config_listener *diagnose_named_tcp_listener(
+	const struct diagnosis *d, const struct config *c);
+
+/* Tests whether the report covers listener number `index`. */
+bool diagnose_shows_listener(struct command *cmd, const struct diagnosis *d, size_t index);
 
 bool diagnose_is_loopback_only(const struct config_listener *l);
 

@@ -251,30 +251,23 @@ static void start_trial(struct command *cmd, struct diagnosis *d, const struct c
 	const struct trial *plan)
 {
 	struct trial *t = &d->trials[d->n_trials];
-	bool needs_header = addr_in_any(&plan->to, l->accept_proxy, l->n_accept_proxy);
+	struct test_request_setup setup = {.base = cmd->deps->base,
+		.servers = cmd->deps->servers,
+		.kind = TEST_PAGE,
+		.target = {.addr = plan->to},
+		.host = d->normal,
+		.port = plan->to.port == (plan->is_tls ? 443 : 80) ? 0 : plan->to.port,
+		.path = plan->path,
+		.timeout_ms = TRIAL_MS,
+		.done = on_trial_done,
+		.arg = cmd};
 
 	if (d->n_trials == TRIALS_MAX)
 		return;
 	*t = *plan;
-	t->request = test_request_new(&(struct test_request_setup){.base = cmd->deps->base,
-		.servers = cmd->deps->servers,
-		.kind = TEST_PAGE,
-		.target = {.addr = t->to,
-			.tls = t->is_tls,
-			.proxy = needs_header && !t->owner[0] ? PROXY_V1 : PROXY_OFF,
-			.is_passthrough = t->is_passthrough},
-		.host = d->normal,
-		.port = t->to.port == (t->is_tls ? 443 : 80) ? 0 : t->to.port,
-		.path = t->path,
-		.timeout_ms = TRIAL_MS,
-		.done = on_trial_done,
-		.arg = cmd});
-	if (!t->request)
-		return;
-	t->trap.client = test_request_source(t->request);
-	failures_set_trap(cmd->deps->failures, &t->trap, t->owner[0] ? NULL : l->name);
-	d->n_trials++;
-	d->n_running++;
+	t->request = site_test_request(&setup, l, t->owner[0] != '\0', d->failures, &t->trap);
+	d->n_trials += t->request != NULL;
+	d->n_running += t->request != NULL;
 }
 
 /* Finds one of the listener's VIPs whose clients fare differently from local ones: another node

@@ -4,10 +4,10 @@
 #include "config/discovery.h"
 #include "config/routing/addr_set.h"
 #include "config/routing/nodes.h"
-#include "control/backends/health/test_request.h"
 #include "control/backends/servers/servers.h"
 #include "control/lifecycle/shared_config/shared_config.h"
 #include "control/monitoring/failures/advice.h"
+#include "control/monitoring/site_test/site_test.h"
 #include "control/security/certs/certificates.h"
 #include "runtime/forwarding/reach.h"
 #include "runtime/route.h"
@@ -305,14 +305,8 @@ static bool plan_listener_test(const struct shared_config_deps *deps, const stru
 		(mtls && mtls->mode == CLIENT_AUTH_REQUIRED) ||
 		!admits(&to->addr, l->allow_set, l->deny_set))
 		return false;
-	if (r && (r->closed || r->match || r->n_alpn > 0 ||
-			 !admits(&to->addr, r->allow_set, r->deny_set)))
-		return false;
-	to->is_passthrough = l->mode == MODE_PASSTHROUGH;
-	to->tls = l->tls || to->is_passthrough;
-	if (addr_in_any(&to->addr, l->accept_proxy, l->n_accept_proxy))
-		to->proxy = PROXY_V1;
-	return true;
+	return !r || (!r->closed && !r->match && r->n_alpn == 0 &&
+			     admits(&to->addr, r->allow_set, r->deny_set));
 }
 
 /* Tests whether the server would get an SNI that no client causes, and that it may refuse. */
@@ -357,20 +351,17 @@ bool host_probe_start(const struct shared_config_deps *deps, struct host_probe *
 	if (test == HOST_TEST_SERVER ? !plan_server_test(deps, t, turn, &setup)
 				     : !plan_listener_test(deps, t, &setup))
 		return false;
-	*p = (struct host_probe){._request = test_request_new(&setup),
-		._earlier = earlier,
+	*p = (struct host_probe){._earlier = earlier,
 		._to = setup.target.addr,
 		._test = test,
 		._is_fixed = t->route && t->listener->mode == MODE_HTTP &&
 			     config_route_is_fixed(t->route),
-		._is_passthrough = setup.target.is_passthrough,
+		._is_passthrough = t->listener->mode == MODE_PASSTHROUGH,
 		._may_refuse_test = test == HOST_TEST_SERVER && may_refuse_test(t),
 		._only_connects = setup.kind == TEST_CONNECT};
-	p->_has_trap = p->_request && test == HOST_TEST_LISTENER;
-	if (p->_has_trap) {
-		p->_trap.client = test_request_source(p->_request);
-		failures_set_trap(deps->failures, &p->_trap, t->listener->name);
-	}
+	p->_request = test == HOST_TEST_SERVER ? test_request_new(&setup)
+					       : site_test_request(&setup, t->listener, false,
+							 deps->failures, &p->_trap);
 	return p->_request != NULL;
 }
 
@@ -431,8 +422,7 @@ enum host_result host_probe_result(const struct host_probe *p, char cause[HOST_C
 
 void host_probe_release(const struct shared_config_deps *deps, struct host_probe *p)
 {
-	if (p->_has_trap)
-		failures_clear_trap(deps->failures, &p->_trap);
+	failures_clear_trap(deps->failures, &p->_trap);
 	test_request_free(p->_request);
 	memset(p, 0, sizeof(*p));
 }

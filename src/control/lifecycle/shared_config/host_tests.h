@@ -36,7 +36,7 @@ struct host_probe {
 	struct failure _earlier; /* workers report late, so the previous try often has the cause */
 	struct addr _to;
 	enum host_test _test;
-	bool _has_trap, _is_fixed, _is_passthrough, _may_refuse_test, _only_connects;
+	bool _is_fixed, _is_passthrough, _may_refuse_test, _only_connects;
 };
 
 /* Starts a test on a target of the running configuration, and later calls `done` from the loop. `turn`

@@ -187,11 +187,11 @@ void failures_set_trap(struct failures *f, struct failure_trap *trap, const char
 
 void failures_clear_trap(struct failures *f, struct failure_trap *trap)
 {
-	unsigned slot = f->n_spent++ % SPENT_TRAPS;
-
+	if (!trap->link.next)
+		return;
 	list_del(&trap->link);
-	f->spent[slot].client = trap->client;
-	f->spent[slot].until_ms = now_ms() + SPENT_TRAP_MS;
+	f->spent[f->n_spent % SPENT_TRAPS].client = trap->client;
+	f->spent[f->n_spent++ % SPENT_TRAPS].until_ms = now_ms() + SPENT_TRAP_MS;
 }
 
 /* --- messages (doc/internals/protocol.md) --- */

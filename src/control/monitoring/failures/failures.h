@@ -44,7 +44,7 @@ void failures_set_trap(struct failures *f, struct failure_trap *trap, const char
 /* Returns how many traps were set for a listener. `listener` above is NULL for another node's. */
 uint64_t failures_traps_set(const struct failures *f, const char *listener);
 
-/* Ends a trap. A failure of its connection that is reported shortly afterwards is still not counted. */
+/* Ends a trap, unless it is still zeroed. A failure that is reported shortly afterwards is not counted either. */
 void failures_clear_trap(struct failures *f, struct failure_trap *trap);
 
 /* Asks the live members for their failures, and later calls `done` once from the loop. A member that

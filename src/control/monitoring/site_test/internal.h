@@ -16,7 +16,7 @@ struct visit {
 	const struct probe_record *response;
 	struct failure_trap trap;
 	unsigned cookie_changes; /* of the jar, before the request */
-	bool has_trap, is_direct;
+	bool is_direct;
 };
 
 struct site_test {

@@ -185,13 +185,31 @@ static void examine_loop(struct site_test *t, const struct visit *first)
 	examine(t);
 }
 
+struct test_request *site_test_request(struct test_request_setup *setup,
+	const struct config_listener *l, bool is_remote, struct failures *failures,
+	struct failure_trap *trap)
+{
+	struct test_target *to = &setup->target;
+	struct test_request *request;
+
+	to->is_passthrough = l->mode == MODE_PASSTHROUGH;
+	to->tls = l->tls || to->is_passthrough;
+	if (!is_remote && addr_in_any(&to->addr, l->accept_proxy, l->n_accept_proxy))
+		to->proxy = PROXY_V1;
+	request = test_request_new(setup);
+	if (request) {
+		trap->client = test_request_source(request);
+		failures_set_trap(failures, trap, is_remote ? NULL : l->name);
+	}
+	return request;
+}
+
 static struct test_request *send_to_listener(struct site_test *t, struct visit *v)
 {
 	const struct config_listener *l = v->page.listener;
 	const struct url *url = &v->page.url;
 	const struct config_health_header cookie = {"Cookie", t->cookies.buf};
 	struct test_request_setup setup = request_setup(t);
-	struct test_request *request;
 
 	if (v->page.is_forwarded || !test_request_listener_address(l, &setup.target.addr)) {
 		setup.target.addr = t->setup.vip;
@@ -199,23 +217,12 @@ static struct test_request *send_to_listener(struct site_test *t, struct visit *
 	}
 	if (setup.target.addr.family == AF_UNSPEC)
 		return NULL;
-	setup.target.is_passthrough = l->mode == MODE_PASSTHROUGH;
-	setup.target.tls = l->tls || setup.target.is_passthrough;
-	setup.target.proxy = addr_in_any(&setup.target.addr, l->accept_proxy, l->n_accept_proxy)
-				     ? PROXY_V1
-				     : PROXY_OFF;
 	setup.host = url->host;
 	setup.port = url->port == (url->is_https ? 443 : 80) ? 0 : url->port;
 	setup.path = span_str(url->target);
 	setup.headers = &cookie;
 	setup.n_headers = t->cookies.len > 0;
-	request = test_request_new(&setup);
-	if (request) {
-		v->trap.client = test_request_source(request);
-		v->has_trap = true;
-		failures_set_trap(t->setup.failures, &v->trap, l->name);
-	}
-	return request;
+	return site_test_request(&setup, l, false, t->setup.failures, &v->trap);
 }
 
 /* Returns false if the request cannot be sent. */
@@ -364,8 +371,7 @@ void site_test_free(struct site_test *t)
 	if (!t)
 		return;
 	for (struct visit *v = t->visits; v < t->visits + t->n_visits; v++) {
-		if (v->has_trap)
-			failures_clear_trap(t->setup.failures, &v->trap);
+		failures_clear_trap(t->setup.failures, &v->trap);
 		test_request_free(v->request);
 	}
 	test_request_free(t->attempt);

@@ -4,6 +4,7 @@
 #ifndef CONTROL_MONITORING_SITE_TEST_SITE_TEST_H
 #define CONTROL_MONITORING_SITE_TEST_SITE_TEST_H
 
+#include "control/backends/health/test_request.h"
 #include "control/monitoring/failures/certainty.h"
 #include "control/monitoring/failures/failures.h"
 #include "control/monitoring/site_test/symptom.h"
@@ -53,5 +54,11 @@ struct site_test *site_test_start(const struct site_test_setup *setup);
 void site_test_free(struct site_test *t);
 
 const struct site_result *site_test_result(const struct site_test *t);
+
+/* Starts one request to a listener at setup->target.addr, fills in the rest of that target, and sets the
+ * trap. With `is_remote`, another node has that address. Returns NULL if out of memory. */
+struct test_request *site_test_request(struct test_request_setup *setup,
+	const struct config_listener *l, bool is_remote, struct failures *failures,
+	struct failure_trap *trap);
 
 #endif

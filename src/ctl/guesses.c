@@ -37,6 +37,9 @@ static const struct {
 	{{"list", "ls", "ps", "sites", "hosts", "servers", "show sites", "show hosts"},
 		"`aegisctl status` lists the listeners and servers, and `aegisctl show routes` the "
 		"sites"},
+	{{"passwd", "password", "htpasswd", "adduser", "useradd"},
+		"`htpasswd -B FILE NAME` sets a password, and the key \"auth\" makes a "
+		"site ask for it"},
 	{{"block", "deny"}, "`aegisctl ban ADDRESS` refuses a client"},
 	{{"unblock", "allow"}, "`aegisctl unban ADDRESS` removes a ban"},
 	{{"undo", "revert", "unapply"},

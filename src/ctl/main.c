@@ -107,6 +107,50 @@ static void suggest_name(const char *socket, const char *command)
 	status_data_release(&f);
 }
 
+/* Tests whether `word` is the address, with or without its port. */
+static bool is_address(const char *address, const char *word)
+{
+	return text_starts(address, word) && strchr(":", address[strlen(word)]);
+}
+
+/* Prints the command that sets `state` for each server with this address, and counts them in `*ret`. */
+static enum client_status suggest_servers_at(
+	const char *socket, const char *state, const char *word, bool is_local, int *ret)
+{
+	struct status_data f;
+	enum client_status status = status_data_fetch(socket, COLUMNS_SUMMARY, &f);
+
+	*ret = 0;
+	if (status != CLIENT_OK)
+		return status;
+	for (size_t i = 0; i < json_array_size(f.rows); i++) {
+		const json_t *row = json_array_get(f.rows, i);
+		const char *name = field_string(row, "svname");
+
+		if (!row_is(row, SERVER) ||
+			!(is_address(field_string(row, "addr"), word) || is_address(name, word)))
+			continue;
+		if ((*ret)++ == 0)
+			fprintf(stderr, "aegisctl: for a server at %s, name its backend too:\n",
+				word);
+		fprintf(stderr, "  aegisctl %s %s/%s%s\n", state, field_string(row, "pxname"), name,
+			is_local ? " local" : "");
+	}
+	status_data_release(&f);
+	return CLIENT_OK;
+}
+
+/* Does so after a refused "ready 192.0.2.1". Returns false if no server has the address. */
+static bool suggest_address(const char *socket, const char *command)
+{
+	char word[256], state[8];
+	int n = 0;
+
+	if (sscanf(command, "set %*s %255[^/ ] state %7s", word, state) == 2 && strchr(word, '.'))
+		suggest_servers_at(socket, state, word, text_ends(command, " local"), &n);
+	return n > 0;
+}
+
 /* "maint a.example/api" is read as BACKEND/SERVER. */
 static void suggest_host(const char *command)
 {
@@ -138,7 +182,7 @@ static int refused(const char *socket, const char *command, const char *answer)
 		return EX_USAGE;
 	}
 	fprintf(stderr, "aegisctl: %s", answer);
-	if (is_about_unknown_name(answer)) {
+	if (!suggest_address(socket, command) && is_about_unknown_name(answer)) {
 		suggest_name(socket, command);
 		suggest_host(command);
 	}
@@ -394,10 +438,16 @@ static int run_state(const struct call *c)
 	char *words[] = {(char[]){"set"}, (char[]){"server"}, c->words[1], (char[]){"state"},
 		c->words[0], (char[]){"local"}};
 	struct call set = {.socket = c->socket, .words = words, .n = c->n > 2 ? 6 : 5};
-	int status = -1;
+	int status = -1, n = 0;
 
 	if (c->n > 2 && strcmp(c->words[2], "local") != 0)
 		return misused(c);
+	/* As a host, ADDRESS:PORT would lose its port, and a site for any host would accept it. */
+	if (strchr(c->words[1], ':') && !strchr(c->words[1], '/') &&
+		(suggest_servers_at(c->socket, c->words[0], c->words[1], c->n > 2, &n) !=
+				CLIENT_OK ||
+			n > 0))
+		return EXIT_FAILURE;
 	if (strcmp(c->words[0], "drain") != 0 && is_host(c->words[1]))
 		status = run_host_state(c);
 	return status >= 0 ? status : run_raw(&set);

@@ -1,6 +1,7 @@
 /* Warns about redirect loops. */
 #include "config/advice/parts.h"
 
+#include "config/forms/redirect.h"
 #include "config/middleware/settings.h"
 #include "config/schema/hosts.h"
 #include "config/sites/sites.h"
@@ -93,20 +94,27 @@ static bool comes_back(
 	return false;
 }
 
+static const char *redirect_line(
+	struct config_reader *r, const config_setting_t *s, const struct config_redirect *to)
+{
+	if (to->status != 301)
+		return config_redirect_line(r, s, NULL);
+	return arena_printf(
+		r->scratch, "redirect = \"%s\";", config_note(r, s)->written ? "URL" : to->path);
+}
+
 /* Returns how to restrict the redirect to the route's own path. */
 static const char *how_to_be_exact(
 	struct config_reader *r, const config_setting_t *s, const struct config_route *route)
 {
 	const char *path = route->private_path ? "PATH" : route->path[0] ? route->path : "/";
-	const struct config_redirect *to = &route->redirect;
 
 	/* With `exact` on the site itself, nothing would serve the target. */
 	if (config_member(s, "paths") || (config_is_site(r, s) && !route->path[0]))
 		return arena_printf(r->scratch,
 			"give the site servers, and move the redirect to paths = ( { path = "
-			"\"%s\"; exact = true; redirect = \"%s\"; } );",
-			path,
-			config_note(r, config_member(s, "redirect"))->written ? "URL" : to->path);
+			"\"%s\"; exact = true; %s } );",
+			path, redirect_line(r, config_member(s, "redirect"), &route->redirect));
 	if (config_member(s, "path_prefix"))
 		return arena_printf(
 			r->scratch, "replace path_prefix with path = \"%s\"; exact = true;", path);

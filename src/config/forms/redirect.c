@@ -182,3 +182,44 @@ void config_refuse_redirect_url(struct config_reader *r, const config_setting_t 
 	else
 		config_error_found(r, s, URL_EXPECTED);
 }
+
+/* Returns a string that a message may show, or NULL. */
+static const char *showable(struct config_reader *r, const config_setting_t *s)
+{
+	const char *text = s ? config_setting_get_string(s) : NULL;
+
+	return text && !config_variable_in(r, s) && placeholders_can_show(text) ? text : NULL;
+}
+
+static const char *key_text(struct config_reader *r, const char *key, const char *value)
+{
+	return value ? arena_printf(r->scratch, " %s = \"%s\";", key, value) : "";
+}
+
+/* Whatever their keys are called, a URL or a path is the target, and a number from 301 to 308 the status. */
+const char *config_redirect_line(
+	struct config_reader *r, const config_setting_t *redirect, const config_setting_t *status)
+{
+	struct target t = {0}, found;
+	const config_setting_t *s;
+
+	for (unsigned i = 0; (s = config_setting_get_elem(redirect, i)) != NULL; i++) {
+		const char *name = config_setting_name(s);
+		const char *text = config_note(r, redirect)->written ? NULL : showable(r, s);
+
+		if (config_integer(s) >= 301 && config_integer(s) <= 308)
+			status = status ? status : s;
+		else if (text_eq(name, "scheme"))
+			t.scheme = text;
+		else if (text_eq(name, "host"))
+			t.host = text;
+		else if (text && parse_target(r->scratch, text, &found))
+			t = (struct target){found.scheme ? found.scheme : t.scheme,
+				found.host ? found.host : t.host, found.path ? found.path : t.path};
+	}
+	if (!t.scheme && !t.host && !t.path)
+		t.path = "/new";
+	return arena_printf(r->scratch, "redirect = {%s%s%s status = %lld; };",
+		key_text(r, "scheme", t.scheme), key_text(r, "host", t.host),
+		key_text(r, "path", t.path), status ? config_integer(status) : 301);
+}

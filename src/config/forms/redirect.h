@@ -11,4 +11,9 @@ void config_expand_redirect(struct config_reader *r, config_setting_t *s);
 /* Reports a string that could not be expanded, with what to write instead. */
 void config_refuse_redirect_url(struct config_reader *r, const config_setting_t *s);
 
+/* Returns a line with the group that a wrong `redirect` was meant to be. `status` is a setting with the
+ * status that stands beside it, or NULL. The line lives in r->scratch. */
+const char *config_redirect_line(
+	struct config_reader *r, const config_setting_t *redirect, const config_setting_t *status);
+
 #endif

@@ -1,6 +1,8 @@
 #include "config/reader/placement.h"
 
+#include "config/reader/guesses.h"
 #include "config/reader/tree.h"
+#include "config/sites/ports.h"
 #include "config/sites/sites.h"
 
 #include <strings.h>
@@ -118,9 +120,21 @@ static struct config_placement place_elsewhere(struct config_reader *r, const co
 		return (struct config_placement){" on a route of a listener", line};
 	if (key->is_for_streams)
 		return (struct config_placement){" on a passthrough or TCP listener", line};
-	return has_sites(s)
-		       ? config_place_on_sites_listener(r, s, sites_listener_for(r, s, key), line)
-		       : (struct config_placement){" on a listener", line};
+	if (!has_sites(s))
+		return (struct config_placement){" on a listener", line};
+	if (is_key(key, "listeners.bind"))
+		return config_place_bind(r, s, sites_listener_for(r, s, key));
+	return config_place_on_sites_listener(r, s, sites_listener_for(r, s, key), line);
+}
+
+static const char *line_for(
+	struct config_reader *r, const config_setting_t *s, const struct config_way *way)
+{
+	const char *guessed = way->outer == way->key ? config_guessed_line(r, s, way->key) : NULL;
+
+	return guessed ? guessed
+		       : keydoc_example(way->key, way->outer,
+				 arena_alloc(r->scratch, KEYDOC_EXAMPLE_SIZE));
 }
 
 struct config_placement config_placement(
@@ -130,15 +144,14 @@ struct config_placement config_placement(
 	struct config_key_path from = config_key_path(config_setting_parent(s));
 	struct config_way on_site = config_way_to(&site, way->key);
 	bool is_on_listener = is_key(config_key_above(&from, 0), "listeners");
-	char *line = arena_alloc(r->scratch, KEYDOC_EXAMPLE_SIZE);
+	const char *line;
 
 	if (!way->is_found && on_site.is_found && has_sites(s) && !is_on_listener) {
 		way->outer = on_site.outer;
 		way->downs = on_site.downs;
-		return (struct config_placement){
-			" on a site", keydoc_example(way->key, way->outer, line)};
+		return (struct config_placement){" on a site", line_for(r, s, way)};
 	}
-	keydoc_example(way->key, way->outer, line);
+	line = line_for(r, s, way);
 	if (!way->is_found)
 		return place_elsewhere(r, s, is_on_listener, way->key, line);
 	return (struct config_placement){

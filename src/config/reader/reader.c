@@ -4,6 +4,7 @@
 
 #include "base/escape.h"
 #include "base/redact.h"
+#include "config/reader/guesses.h"
 #include "config/reader/variables.h"
 #include "config/reader/written.h"
 #include "paths/paths.h"
@@ -182,6 +183,8 @@ const char *config_example(struct config_reader *r, const config_setting_t *s, c
 		doc = keydoc_child(doc, key);
 	if (!doc)
 		return NULL;
+	if (!key && config_guessed_line(r, s, doc))
+		return config_guessed_line(r, s, doc);
 	/* An example would not help if it is what the file has. */
 	return !key && value &&
 			       text_eq(doc->example, arena_printf(r->scratch, "%s = \"%s\";",

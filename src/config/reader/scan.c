@@ -316,6 +316,66 @@ static const char *scan_word(struct config_scanner *s, const char *p)
 	return p + n;
 }
 
+/* --- the syntax of other proxies --- */
+
+/* Returns the length of the file name at p, or 0 if a message should not repeat it. */
+static int file_name_length(const char *p)
+{
+	enum { SHOWN_MAX = 200 };
+	size_t n = 0;
+
+	while (is_word_byte(p[n]) || p[n] == '.' || p[n] == '/')
+		n++;
+	return n <= SHOWN_MAX && strchr("\"; \t\r", p[n]) ? (int)n : 0;
+}
+
+/* Reports `include "FILE"`, and the same without quotes. */
+static bool refuse_include(struct config_scanner *s, const char *p)
+{
+	const char *file = text_starts(p, "include") ? p + strlen("include") : "";
+	int n;
+
+	if (!*file || !strchr(" \t\"", *file))
+		return false;
+	file += strspn(file, " \t");
+	if (strchr("=:;#\r", *file) || text_starts(file, "//") || text_starts(file, "/*") ||
+		text_starts(file, NO_BREAK_SPACE))
+		return false;
+	file += *file == '"';
+	n = file_name_length(file);
+	config_errors_add(s->errors, CONFIG_ERROR, s->at,
+		"include needs an @, and a line of its own. Example: @include \"%.*s\"",
+		n ? n : (int)strlen("FILE"), n ? file : "FILE");
+	return true;
+}
+
+/* Reports error_pages = { 502 = "FILE"; }, also with a status such as 5xx or "502". */
+static bool refuse_status_as_key(struct config_scanner *s, const char *p)
+{
+	static const char example[] = "/etc/aegislb/error.html";
+	const char *status = p + (*p == '"'), *file;
+	int n;
+
+	if (!text_starts(s->key, "error") || !isdigit((unsigned char)*status) ||
+		strspn(status, DIGITS "x") != 3 || (*p == '"' && status[3] != '"'))
+		return false;
+	file = status + 3 + (*p == '"');
+	file += strspn(file, " \t");
+	if (*file != '=' && *file != ':')
+		return false;
+	file += 1 + strspn(file + 1, " \t");
+	n = *file == '"' ? file_name_length(++file) : 0;
+	if (n == 0 || file[n] != '"' || !memchr(file, '.', (size_t)n)) {
+		file = example;
+		n = (int)strlen(example);
+	}
+	config_errors_add(s->errors, CONFIG_ERROR, s->at,
+		"%s: a status cannot be a key; write a list with one group for each page. Example: "
+		"error_pages = ( { statuses = [\"%.3s\"]; file = \"%.*s\"; } );",
+		s->key, status, n, file);
+	return true;
+}
+
 /* --- punctuation --- */
 
 static char closing_of(char opening)
@@ -371,6 +431,7 @@ static void scan_other(struct config_scanner *s, const char *p)
 {
 	if (text_starts(p, "@include")) {
 		refuse(s, "@include must be on a line of its own");
+		s->stopped = true;
 	} else if (*p == '\'' || text_starts(p, "“") || text_starts(p, "”") ||
 		   text_starts(p, "„")) {
 		refuse(s,
@@ -396,6 +457,10 @@ static const char *skip_block_comment(struct config_scanner *s, const char *p)
 /* Scans one token, comment or space, and returns the rest of the line. */
 static const char *scan_token(struct config_scanner *s, const char *p)
 {
+	if (refuse_include(s, p) || refuse_status_as_key(s, p)) {
+		s->stopped = true;
+		return "";
+	}
 	if (*p == '"')
 		return scan_string(s, p);
 	if (*p == '$' && s->expands)

@@ -11,6 +11,8 @@
 #include "config/reader/unknown.h"
 
 #include "base/nearest.h"
+#include "config/forms/redirect.h"
+#include "config/reader/guesses.h"
 #include "config/reader/placement.h"
 #include "keydoc/synonyms.h"
 
@@ -313,6 +315,13 @@ static bool shares_word(const char *typed, const char *name)
 	return strlen(name) >= WORD_MIN && strstr(typed, name);
 }
 
+static const char *group_example(const struct unknown *u)
+{
+	if (u->group == keydoc_find("listeners.routes.redirect"))
+		return config_redirect_line(u->reader, config_setting_parent(u->setting), NULL);
+	return (u->group ? u->group : keydoc_find("sites"))->example;
+}
+
 static void list_keys(const struct unknown *u)
 {
 	struct config_reader *r = u->reader;
@@ -321,7 +330,7 @@ static void list_keys(const struct unknown *u)
 	const struct keydoc *key;
 
 	if (u->known.n <= LISTED_MAX)
-		return report(u, (u->group ? u->group : keydoc_find("sites"))->example,
+		return report(u, group_example(u),
 			arena_printf(r->scratch, "expected one of %s", join(r, &u->known)));
 	for (size_t i = 0; i < u->known.n; i++)
 		if (shares_word(u->name, u->known.all[i]))
@@ -346,6 +355,8 @@ void config_refuse_unknown(
 	/* Beyond the limit, the error is only counted, so advice would be wasted. */
 	if (r->errors->n_errors >= CONFIG_MESSAGES_MAX)
 		return config_error_as(r, CONFIG_UNKNOWN_KEY, s, NULL, "unknown key");
+	if (config_refuse_guess(r, CONFIG_UNKNOWN_KEY, s))
+		return;
 	u.path = config_key_path(config_setting_parent(s));
 	u.group = config_key_above(&u.path, 0);
 	u.known = names_of(u.group, keys);
@@ -361,6 +372,8 @@ void config_refuse_non_group(
 	struct config_key_path path = config_key_path(s);
 	struct names names = names_of(NULL, keys);
 
+	if (config_refuse_guess(r, CONFIG_ERROR, s))
+		return;
 	if (r->errors->n_errors >= CONFIG_MESSAGES_MAX)
 		config_error_found(r, s, "a group");
 	else if (names.n > LISTED_MAX)

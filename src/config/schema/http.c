@@ -372,7 +372,7 @@ static void read_client_address(struct config_reader *r, const config_setting_t 
 	if (!name)
 		config_error_found(r, s, expected);
 	else if (l->n_trusted_proxies == 0)
-		config_error_needs(r, CONFIG_ERROR, s, "listeners.trusted_proxies",
+		config_error_as(r, CONFIG_ERROR, s, "trusted_proxies = [\"192.0.2.0/24\"];",
 			"needs trusted_proxies, because any client can send this header; list only "
 			"the networks of your proxies");
 	else

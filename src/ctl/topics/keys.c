@@ -130,6 +130,17 @@ static void print_namesakes(const struct keydoc *shown, const char *word)
 	}
 }
 
+/* Someone who asks for "password" is more likely to mean a site's login than redis.password. */
+static void print_synonym(const struct keydoc *shown, const char *word)
+{
+	const struct keydoc *site = keydoc_find("sites");
+	const struct keydoc_synonym *row = keydoc_next_synonym(NULL, site, word);
+
+	if (row && row->path && !text_eq(row->path, shown->path) && !follow(site, word) &&
+		!follow(NULL, word))
+		printf("\nFor a site, see `aegisctl help %s`.\n", row->path);
+}
+
 static void print_key(const struct keydoc *key, const char *word)
 {
 	char example[KEYDOC_EXAMPLE_SIZE];
@@ -143,6 +154,7 @@ static void print_key(const struct keydoc *key, const char *word)
 	print_places(key);
 	print_children(key, word);
 	print_namesakes(key, word);
+	print_synonym(key, word);
 }
 
 static void list_keys(void)

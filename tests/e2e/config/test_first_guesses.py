@@ -12,6 +12,7 @@ from harness.reference import GROUPS, TOP, keys_of
 
 ACME = 'acme = { directory = "internal"; };'
 SERVERS = 'servers = ["127.0.0.1:9000"];'
+PROXIES = 'trusted_proxies = ["192.0.2.0/24"]; client_address = "header:X-Forwarded-For";'
 ACTIONS = {"servers", "backend", "split", "redirect", "respond", "files"}
 # What the examples of some keys refer to.
 DEFINITIONS = {
@@ -90,9 +91,9 @@ def test_a_key_of_a_listener_leads_from_a_site_to_the_listener(check):
 
 
 @pytest.mark.parametrize("listeners, advice", [
-    ('{ name = "https"; via = true; }', 'on the listener "https". Example: trusted_proxies = ["192.0.2.0/24"];'),
+    ('{ name = "https"; via = true; }', 'on the listener "https". Example: ' + PROXIES),
     (f'{{ mode = "tcp"; bind = 5432; {SERVERS} }}',
-     'add this entry to "listeners". Example: { name = "https"; trusted_proxies = ["192.0.2.0/24"]; }'),
+     f'add this entry to "listeners". Example: {{ name = "https"; {PROXIES} }}'),
 ])
 def test_the_advice_does_not_repeat_a_list_that_the_file_has(check, listeners, advice):
     [error] = check(file('trusted_proxies = ["10.0.0.0/8"];', f"listeners = ( {listeners} );"))
@@ -140,8 +141,8 @@ def test_each_key_of_a_site_shows_its_example_there(check):
     ('host = "example.com/app";', 'Example: host = "example.com"; path = "/app";'),
     ('host = "example.com, www.example.com";', "several hosts need a list"),
     ('host = "example.com:8443";', 'write host = "example.com"; here; the port belongs on the listener of the sites, '
-     'so write this at the top level; to keep the usual port, list both. '
-     'Example: listeners = ( { name = "https"; bind = ["*:8443"]; } );'),
+     'so write this at the top level; port 80 redirects to port 443, so keep that unless a router forwards it. '
+     'Example: listeners = ( { name = "https"; bind = ["*:443", "*:8443"]; } );'),
 ])
 def test_a_guess_on_a_site(check, guess, advice):
     [error] = check(file(guess, defined("")))

@@ -62,9 +62,13 @@ def test_a_word_that_is_a_command_and_a_key_gets_both():
 
 
 @pytest.mark.parametrize("word, meant", [("helth", "health"), ("gzip", "listeners.routes.compress"),
-                                         ("no_qorum", "no_quorum")])
+                                         ("no_qorum", "no_quorum"), ("passwd", "listeners.routes.auth")])
 def test_a_near_miss_names_the_topic(word, meant):
     assert f"did you mean `aegisctl help {meant}`?" in run_help(word).stderr
+
+
+def test_the_password_of_redis_also_leads_to_that_of_a_site():
+    assert help_of("password").endswith("For a site, see `aegisctl help listeners.routes.auth`.\n")
 
 
 def test_every_kind_of_problem_is_explained():

@@ -12,7 +12,7 @@ aegisctl_LDADD = src/libctl.a $(lib_archives) lib/libbase.a $(YAML_LIBS)
 
 # The daemon starts this program for each ACME job.
 pkglibexec_PROGRAMS = aegislb-acme
-ACME_ARCHIVES = src/libacme.a lib/libnet.a lib/libbase.a
+ACME_ARCHIVES = src/libacme.a lib/libnet.a lib/liburl.a lib/libbase.a
 aegislb_acme_SOURCES = src/acme/main.c
 aegislb_acme_LDADD = $(ACME_ARCHIVES) $(CURL_LIBS)
 

@@ -31,28 +31,46 @@ static struct span skip(struct span s, size_t n)
 	return n > 0 ? span_of(s.p + n, s.n - n) : s;
 }
 
-static bool take(struct span *s, const char *prefix)
+static bool starts_with(struct span s, const char *prefix)
 {
-	size_t n = strlen(prefix);
+	return s.n >= strlen(prefix) && strncasecmp((const char *)s.p, prefix, strlen(prefix)) == 0;
+}
 
-	if (s->n < n || strncasecmp((const char *)s->p, prefix, n) != 0)
-		return false;
-	*s = skip(*s, n);
-	return true;
+/* A text that starts with "//" has an authority only as a `reference`. */
+static struct url_parts split(struct span text, bool is_reference)
+{
+	size_t n = length_before(text, ":/?");
+	bool has_scheme = n > 0 && starts_with(skip(text, n), "://");
+	size_t slashes = is_reference && starts_with(text, "//") ? 2 : 0;
+	struct span s = skip(text, has_scheme ? n + strlen("://") : slashes);
+	struct url_parts u = {.scheme = span_of(text.p, has_scheme ? n : 0),
+		.authority = span_of(s.p, length_before(s, "/?#")),
+		.after_scheme = (const char *)s.p,
+		.is_http = starts_with(text, "http://"),
+		.is_https = starts_with(text, "https://")};
+
+	u.rest = (const char *)span_end(u.authority);
+	for (s = u.authority; (n = length_before(s, "@")) < s.n;)
+		s = skip(s, n + 1);
+	n = starts_with(s, "[") ? length_before(s, "]") : 0;
+	u.host = span_of(s.p, n + length_before(skip(s, n), ":"));
+	for (n = u.host.n + 1; n < s.n && u.port <= UINT16_MAX; n++)
+		u.port = isdigit(s.p[n]) ? u.port * 10 + (unsigned)(s.p[n] - '0') : UINT16_MAX + 1;
+	return u;
+}
+
+struct url_parts url_split(const char *text)
+{
+	return split(span_str(text ? text : ""), false);
 }
 
 static bool set_authority(struct url *u, struct span authority)
 {
-	unsigned port = 0;
+	struct url_parts parts = split(authority, false);
 
-	while (length_before(authority, "@") < authority.n)
-		authority = skip(authority, length_before(authority, "@") + 1);
-	if (hostname_normalize(authority, u->host) <= 0)
-		return false;
-	for (size_t i = length_before(authority, ":") + 1; i < authority.n; i++)
-		port = port * 10 + (unsigned)(authority.p[i] - '0');
-	u->port = port ? (uint16_t)port : default_port(u->is_https);
-	return port <= UINT16_MAX;
+	u->port = parts.port ? (uint16_t)parts.port : default_port(u->is_https);
+	return parts.authority.n == authority.n && parts.port <= UINT16_MAX &&
+	       hostname_normalize(parts.host, u->host) > 0;
 }
 
 /* Writes `text` into the target from offset `at`, and encodes what a request line cannot hold. */
@@ -107,18 +125,17 @@ static size_t kept_by(const struct url *base, struct span reference)
 bool url_resolve(const struct url *base, struct span reference, struct url *ret)
 {
 	struct span rest = span_of(reference.p, length_before(reference, "#"));
-	bool is_https = take(&rest, "https://") || take(&rest, "wss://");
-	bool has_scheme = is_https || take(&rest, "http://") || take(&rest, "ws://");
+	struct url_parts u = split(rest, true);
+	bool is_https = u.is_https || starts_with(rest, "wss://");
+	bool has_scheme = is_https || u.is_http || starts_with(rest, "ws://");
 
 	if (!has_scheme && (!base || length_before(rest, ":") < length_before(rest, "/?")))
 		return false;
-	if (has_scheme || take(&rest, "//")) {
-		size_t n = length_before(rest, "/?");
-
-		if (!url_of_request(has_scheme ? is_https : base->is_https, span_of(rest.p, n),
+	if (has_scheme || starts_with(rest, "//")) {
+		if (!url_of_request(has_scheme ? is_https : base->is_https, u.authority,
 			    span_str("/"), ret))
 			return false;
-		rest = skip(rest, n);
+		rest = skip(rest, (size_t)(span_end(u.authority) - rest.p));
 	} else {
 		*ret = *base;
 	}

@@ -1,4 +1,4 @@
-/* HTTP URLs, resolved as a browser resolves a redirect or a link (RFC 3986 5.2). Pure; any thread. */
+/* Splits URLs, and resolves HTTP URLs as a browser resolves a redirect or a link (RFC 3986 5.2). Pure; any thread. */
 #ifndef URL_URL_H
 #define URL_URL_H
 
@@ -6,6 +6,17 @@
 #include "base/span.h"
 
 enum { URL_TARGET_SIZE = 2048, URL_ORIGIN_SIZE = HOSTNAME_SIZE + 16 };
+
+/* The parts of [SCHEME://][USER@]HOST[:PORT][REST], as they are written. They point into the text. */
+struct url_parts {
+	struct span scheme, authority, host; /* an IPv6 address keeps its brackets */
+	const char *after_scheme, *rest;     /* `rest` is empty, or starts with '/', '?' or '#' */
+	unsigned port;			     /* 0: none; above UINT16_MAX: invalid */
+	bool is_http, is_https;		     /* in any letter case */
+};
+
+/* Splits any text, and validates nothing. NULL counts as "". Without a scheme, it starts with the authority. */
+struct url_parts url_split(const char *text);
 
 struct url {
 	bool is_https;

@@ -4,6 +4,7 @@
 #include "acme/text.h"
 #include "base/hostname.h"
 #include "base/textfile.h"
+#include "url/url.h"
 
 #include <curl/curl.h>
 #include <errno.h>
@@ -53,19 +54,14 @@ static bool read_secret(
 	       fail(f, FAILURE_CONFIG, "expected exactly one of %s and %s", key, file_key);
 }
 
-static bool is_https(const char *url)
-{
-	return url && strncasecmp(url, "https://", 8) == 0;
-}
-
+/* libcurl reads the host, because it will connect to it, and decodes spellings such as 127.1. */
 static bool is_loopback_http(const char *text)
 {
 	CURLU *url = must(curl_url());
 	char *host = NULL;
 	struct addr ip;
 	bool loopback =
-		strncasecmp(text, "http://", 7) == 0 &&
-		curl_url_set(url, CURLUPART_URL, text, 0) == CURLUE_OK &&
+		url_split(text).is_http && curl_url_set(url, CURLUPART_URL, text, 0) == CURLUE_OK &&
 		curl_url_get(url, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
 		(strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
 			(addr_parse_ip(host, &ip) && ip.family == AF_INET && ip.ip[0] == 127));
@@ -118,7 +114,7 @@ static bool read_dns(const json_t *json, struct job_dns *dns, struct failure *f)
 	if (!read_secret(json, "token", &dns->token, f) ||
 		!read_string(json, "api_url", &dns->api_url, f))
 		return false;
-	return is_https(dns->api_url) || is_loopback_http(dns->api_url) ||
+	return url_split(dns->api_url).is_https || is_loopback_http(dns->api_url) ||
 	       fail(f, FAILURE_CONFIG,
 		       "api_url: expected an https URL, or http with a loopback address");
 }
@@ -236,7 +232,7 @@ bool job_parse(const json_t *json, struct job *job, struct failure *f)
 		return read_names(json_object_get(json, "names"), job, f) &&
 		       read_key_type(json, job, f);
 	}
-	if (!is_https(job->directory))
+	if (!url_split(job->directory).is_https)
 		return fail(f, FAILURE_CONFIG, "directory: expected an https URL");
 	if (member_is(json, "job", "order")) {
 		job->kind = JOB_ORDER;

@@ -5,6 +5,7 @@
 #include "config/sites/sites.h"
 #include "traefik/default_rule.h"
 #include "traefik/pairs.h"
+#include "url/url.h"
 
 #include <errno.h>
 #include <string.h>
@@ -21,12 +22,11 @@ enum { SOCKET_NAME_MAX = sizeof(((struct sockaddr_un *)0)->sun_path) - 1 };
 
 bool config_docker_address(const char *socket, struct addr *ret)
 {
-	const char *host = strstr(socket, "://");
+	const char *host = url_split(socket).after_scheme;
 	char text[ADDR_TEXT_MAX];
 
-	if (!host || (strncmp(socket, "tcp:", 4) != 0 && strncmp(socket, "http:", 5) != 0))
+	if (!text_starts(socket, "tcp://") && !text_starts(socket, "http://"))
 		return false;
-	host += strlen("://");
 	if (strncmp(host, "localhost:", strlen("localhost:")) != 0)
 		return addr_parse(host, false, ret);
 	snprintf(text, sizeof(text), "127.0.0.1%.8s", host + strlen("localhost"));

@@ -9,6 +9,7 @@
 #include "config/schema/files.h"
 #include "config/sites/paths.h"
 #include "config/sites/sites.h"
+#include "url/url.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -65,12 +66,13 @@ static const char *listener_name(struct config_reader *r, const config_setting_t
 static const char *server_name(
 	struct config_reader *r, const config_setting_t *server, unsigned index)
 {
-	const char *address = "", *url;
+	const char *address = "";
+	struct url_parts u;
 
 	config_setting_lookup_string(server, "address", &address);
-	url = strstr(address, "://");
-	if (url && (strncasecmp(address, "http", 4) == 0 || strncasecmp(address, "h2c", 3) == 0))
-		address = arena_printf(r->scratch, "%.*s", (int)strcspn(url + 3, "/"), url + 3);
+	u = url_split(address);
+	if (u.is_http || u.is_https || strncasecmp(address, "h2c://", strlen("h2c://")) == 0)
+		address = arena_printf(r->scratch, "%.*s", (int)u.authority.n, u.after_scheme);
 	return make_name(r, address, address[0] ? 0 : index);
 }
 

@@ -14,6 +14,7 @@
 #include "runtime/snapshot.h"
 #include "tls/certs.h"
 #include "tls/client.h"
+#include "url/url.h"
 
 #include <string.h>
 
@@ -25,12 +26,9 @@ struct query {
 
 const char *explain_name_in(const char *url)
 {
-	static const char *const schemes[] = {"https://", "http://"};
+	struct url_parts u = url_split(url);
 
-	for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++)
-		if (strncasecmp(url, schemes[i], strlen(schemes[i])) == 0)
-			return url + strlen(schemes[i]);
-	return url;
+	return u.is_http || u.is_https ? u.after_scheme : url;
 }
 
 static void normalize_name(struct query *q)

@@ -5,9 +5,9 @@
 #include "config/reader/variables.h"
 #include "http/authority.h"
 #include "http/bytes.h"
+#include "url/url.h"
 
 #include <string.h>
-#include <strings.h>
 
 #define URL_EXPECTED "a URL such as \"https://example.org\", or a path such as \"/new\""
 #define SCHEME_ONLY "redirect = { scheme = \"%s\"; };"
@@ -19,9 +19,9 @@ struct target {
 
 static const char *scheme_of(const char *url)
 {
-	if (strncasecmp(url, "https://", strlen("https://")) == 0)
-		return "https";
-	return strncasecmp(url, "http://", strlen("http://")) == 0 ? "http" : NULL;
+	struct url_parts u = url_split(url);
+
+	return u.is_https ? "https" : u.is_http ? "http" : NULL;
 }
 
 /* Returns the offset of the first placeholder, known or not, or else the length. */
@@ -38,17 +38,16 @@ static size_t fixed_length(struct arena *a, const char *url)
 static bool parse_target(struct arena *a, const char *url, struct target *ret)
 {
 	struct target t = {.scheme = scheme_of(url), .path = url};
+	struct url_parts u = url_split(url);
 	struct http_authority authority;
 
 	if (url[fixed_length(a, url)] || strpbrk(url, "?#") ||
 		!http_is_all(span_str(url), HTTP_BYTE_TARGET))
 		return false;
 	if (t.scheme) {
-		const char *host = url + strlen(t.scheme) + strlen("://");
-
-		t.host = arena_printf(a, "%.*s", (int)strcspn(host, "/"), host);
-		t.path = strchr(host, '/');
-		if (!t.host[0] || !http_authority_parse(span_str(t.host), &authority))
+		t.host = arena_printf(a, "%.*s", (int)u.authority.n, u.after_scheme);
+		t.path = u.rest[0] ? u.rest : NULL;
+		if (!http_authority_parse(u.authority, &authority))
 			return false;
 	} else if (url[0] != '/' || url[1] == '/') {
 		return false;

@@ -5,6 +5,7 @@
 #include "config/reader/units.h"
 #include "http/authority.h"
 #include "http/bytes.h"
+#include "url/url.h"
 
 #define ORIGIN_EXPECTED "\"*\" or an origin, without a path (origin_regex matches several hosts)"
 
@@ -12,24 +13,22 @@
 static void read_origin(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	const char *text = config_read_text(r, s, MIDDLEWARE_TEXT_MAX, ORIGIN_EXPECTED);
-	const char *colon = text ? strstr(text, "://") : NULL;
-	struct span scheme = span_of(text, colon ? (size_t)(colon - text) : 0);
-	struct span host = span_str(colon ? colon + 3 : "");
+	struct url_parts u = url_split(text);
+	struct span host = u.authority;
 	struct http_authority parsed;
 
 	*(const char **)to = text;
 	if (!text || strcmp(text, "*") == 0 || strcmp(text, "null") == 0)
 		return;
-	if (host.n > 0 && host.p[host.n - 1] == '/')
-		host.n--;
-	if (scheme.n == 0 || !http_is_all(scheme, HTTP_BYTE_TOKEN) ||
-		!http_authority_parse(host, &parsed)) {
+	if (u.scheme.n == 0 || !http_is_all(u.scheme, HTTP_BYTE_TOKEN) ||
+		(u.rest[0] && !text_eq(u.rest, "/")) || !http_authority_parse(host, &parsed)) {
 		config_error_found(r, s, ORIGIN_EXPECTED);
 		return;
 	}
-	if (parsed.port == (http_is(scheme, "https") ? 443 : 80))
+	if (parsed.port == (u.is_https ? 443 : 80))
 		host = parsed.host;
-	*(const char **)to = arena_printf(r->arena, "%.*s", (int)(span_end(host) - scheme.p), text);
+	*(const char **)to =
+		arena_printf(r->arena, "%.*s", (int)(span_end(host) - u.scheme.p), text);
 }
 
 static void read_origin_regex(struct config_reader *r, const config_setting_t *s, void *to)

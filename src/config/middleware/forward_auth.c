@@ -10,6 +10,7 @@
 #include "http/authority.h"
 #include "http/bytes.h"
 #include "http/field.h"
+#include "url/url.h"
 
 enum { TIMEOUT_DEFAULT_MS = 10000, TIMEOUT_MAX_MS = 14000 };
 
@@ -24,26 +25,23 @@ struct reading {
 
 static void read_url(struct config_reader *r, const config_setting_t *s, void *to)
 {
-	const char *url = config_read_text(r, s, MIDDLEWARE_TEXT_MAX, URL_EXPECTED), *host = "";
+	const char *url = config_read_text(r, s, MIDDLEWARE_TEXT_MAX, URL_EXPECTED);
+	struct url_parts u = url_split(url);
 	struct reading *in = to;
-	size_t n;
 
 	if (!url)
 		return;
-	in->is_https = config_starts_with(s, "https://");
-	if (in->is_https || config_starts_with(s, "http://"))
-		host = strstr(url, "://") + 3;
-	n = strcspn(host, "/?");
-	if (!http_is_all(span_str(url), HTTP_BYTE_TARGET) ||
-		!http_authority_parse(span_of(host, n), &in->host)) {
+	in->is_https = u.is_https;
+	if (!(u.is_http || u.is_https) || !http_is_all(span_str(url), HTTP_BYTE_TARGET) ||
+		!http_authority_parse(u.authority, &in->host)) {
 		config_error_found(r, s, URL_EXPECTED);
 		return;
 	}
 	if (in->host.port == 0)
 		in->host.port = in->is_https ? 443 : 80;
 	in->auth.url = url;
-	in->auth.authority = arena_printf(r->arena, "%.*s", (int)n, host);
-	in->auth.target = arena_printf(r->arena, "%s%s", host[n] == '/' ? "" : "/", host + n);
+	in->auth.authority = arena_printf(r->arena, "%.*s", (int)u.authority.n, u.after_scheme);
+	in->auth.target = arena_printf(r->arena, "%s%s", u.rest[0] == '/' ? "" : "/", u.rest);
 }
 
 /* Refuses wildcards. One would be taken as a literal name, so clients could forge the headers that

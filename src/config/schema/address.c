@@ -3,6 +3,7 @@
 #include "config/routing/addr_set.h"
 #include "config/schema/dns.h"
 #include "config/schema/transport.h"
+#include "url/url.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -165,21 +166,20 @@ void config_read_bind(struct config_reader *r, const config_setting_t *s, void *
 void config_read_url_addr(struct config_reader *r, const config_setting_t *s, const char *text,
 	const char *scheme, unsigned default_port, struct addr *to, struct config_hostname *name)
 {
+	struct url_parts u = url_split(text);
+
 	if (text && strchr(text, '@')) {
 		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, NULL),
 			"an address cannot contain a user name or password");
 		return;
 	}
 	if (text && has_prefix(text, scheme)) {
-		const char *host = text + strlen(scheme);
-		size_t n = strcspn(host, "/?#");
-
-		if (host[n] && strcmp(host + n, "/") != 0) {
+		if (u.rest[0] && !text_eq(u.rest, "/")) {
 			config_error_why(r, s, "the URL cannot have a path", SERVER_EXPECTED);
 			return;
 		}
-		text = arena_printf(r->scratch, "%.*s", (int)n, host);
-		if (!strchr(text, ':') || text[n - 1] == ']')
+		text = arena_printf(r->scratch, "%.*s", (int)u.authority.n, u.after_scheme);
+		if (u.host.n == u.authority.n)
 			text = arena_printf(r->scratch, "%s:%u", text, default_port);
 	}
 	if (!config_parse_hostname(r, text, to, name))

@@ -5,11 +5,11 @@
 #include "config/reader/secret.h"
 #include "config/value.h"
 #include "tls/pem_files.h"
+#include "url/url.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
 enum { SECRET_MAX = 2048, WORD_MAX = 512, UP_FOR_MS = 30000 };
@@ -62,12 +62,10 @@ static bool is_visible_ascii(const char *text)
 
 static bool is_url(const char *text)
 {
-	size_t scheme = strncasecmp(text, "https://", 8) == 0  ? 8
-			: strncasecmp(text, "http://", 7) == 0 ? 7
-							       : 0;
+	struct url_parts u = url_split(text);
 
-	return scheme > 0 && strcspn(text + scheme, "/?#:") > 0 && is_visible_ascii(text) &&
-	       strlen(text) <= SECRET_MAX && !strchr(text, '#');
+	return (u.is_http || u.is_https) && u.authority.n > 0 && u.after_scheme[0] != ':' &&
+	       is_visible_ascii(text) && strlen(text) <= SECRET_MAX && !strchr(text, '#');
 }
 
 static void read_url(struct config_reader *r, const config_setting_t *s, void *to)

@@ -2,27 +2,16 @@
 
 #include "config/reader/tree.h"
 #include "config/sites/sites.h"
+#include "url/url.h"
 
 #include <string.h>
-#include <strings.h>
-
-#define SCHEME "http://"
-
-/* Returns the host without `scheme`, or NULL if it does not start with that. */
-static const char *after_scheme(const config_setting_t *host, const char *scheme)
-{
-	const char *text = config_setting_get_string(host);
-
-	return text && strncasecmp(text, scheme, strlen(scheme)) == 0 ? text + strlen(scheme)
-								      : NULL;
-}
 
 bool config_site_is_plain(const config_setting_t *site)
 {
 	const config_setting_t *host;
 
 	for (unsigned i = 0; (host = sites_host_at(site, i)) != NULL; i++)
-		if (after_scheme(host, SCHEME))
+		if (url_split(config_setting_get_string(host)).is_http)
 			return true;
 	return false;
 }
@@ -37,10 +26,10 @@ static void check_mixture(struct config_reader *r, const config_setting_t *site)
 	for (unsigned i = 0; (host = sites_host_at(site, i)) != NULL; i++) {
 		const char *text = config_setting_get_string(host);
 
-		if (after_scheme(host, SCHEME))
+		if (url_split(text).is_http)
 			plain = plain ? plain : text;
 		else if (!secure)
-			secure = after_scheme(host, "https://") ? text + strlen("https://") : text;
+			secure = url_split(text).is_https ? url_split(text).after_scheme : text;
 	}
 	if (secure)
 		config_error(r, config_member(site, "host"),
@@ -54,11 +43,11 @@ static void remove_schemes(struct config_reader *r, const config_setting_t *site
 	config_setting_t *host;
 
 	for (unsigned i = 0; (host = sites_host_at(site, i)) != NULL; i++) {
-		const char *name = after_scheme(host, SCHEME);
+		struct url_parts u = url_split(config_setting_get_string(host));
+		const char *name = u.after_scheme;
 
-		name = name ? name : after_scheme(host, "https://"); /* already reported */
-		/* With a port or a path, the error should quote what the file has. */
-		if (name && (name[0] == '[' || !strpbrk(name, ":/")))
+		/* With a port or a path, the error should quote what the file has. https:// has been reported. */
+		if ((u.is_http || u.is_https) && (name[0] == '[' || !strpbrk(name, ":/")))
 			config_setting_set_string(host, arena_strdup(r->scratch, name));
 	}
 }

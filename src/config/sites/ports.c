@@ -3,43 +3,29 @@
 #include "config/config.h"
 #include "config/reader/tree.h"
 #include "config/sites/sites.h"
+#include "url/url.h"
 
-#include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #define INNER_ADDRESS "\"127.0.0.2:10443\""
 #define KEEP_443 "; port 80 redirects to port 443, so keep that unless a router forwards it"
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.*"
 
-/* The parts of a URL that was given as a host. */
-struct url {
-	struct span name;
-	unsigned long port; /* 0: none */
-	const char *path;   /* "": none */
-	bool has_scheme, is_plain, is_tcp;
-};
-
-static bool parse_url(const char *text, struct url *ret)
+static bool is_host_url(const struct url_parts *url)
 {
-	const char *scheme_end = strstr(text, "://");
-	const char *name = scheme_end ? scheme_end + strlen("://") : text;
-	const char *rest = name + strspn(name, NAME_BYTES);
-	size_t digits = *rest == ':' ? strspn(rest + 1, "0123456789") : 0;
-
-	*ret = (struct url){.name = span_of(name, (size_t)(rest - name)),
-		.port = digits > 0 ? strtoul(rest + 1, NULL, 10) : 0,
-		.path = digits > 0 ? rest + 1 + digits : rest,
-		.has_scheme = scheme_end != NULL,
-		.is_tcp = scheme_end && strncasecmp(text, "http", strlen("http")) != 0};
-	ret->is_plain =
-		scheme_end ? strncasecmp(text, "http://", strlen("http://")) == 0 : ret->port == 80;
-	return ret->port <= UINT16_MAX && strchr("/", ret->path[0]);
+	return url->host.p == url->authority.p &&
+	       strspn(url->after_scheme, NAME_BYTES) == url->host.n && url->port <= UINT16_MAX &&
+	       strchr("/", url->rest[0]);
 }
 
-static bool is_any_host(const struct url *url)
+static bool is_plain(const struct url_parts *url)
 {
-	return url->name.n == 0 || span_eq(url->name, span_str("*"));
+	return url->scheme.n > 0 ? url->is_http : url->port == 80;
+}
+
+static bool is_any_host(const struct url_parts *url)
+{
+	return url->host.n == 0 || span_eq(url->host, span_str("*"));
 }
 
 /* Returns the listener that contains `s`, or NULL. */
@@ -122,21 +108,20 @@ struct config_placement config_place_bind(
 
 /* --- host --- */
 
-static void refuse_port(
-	struct config_reader *r, const config_setting_t *s, const char *host, const struct url *url)
+static void refuse_port(struct config_reader *r, const config_setting_t *s, const char *host,
+	const struct url_parts *url)
 {
-	const char *bind = arena_printf(r->scratch, "bind = [\"*:%lu\"];", url->port);
+	const char *bind = arena_printf(r->scratch, "bind = [\"*:%u\"];", url->port);
 	const char *usual = "; to keep the usual port, list both";
 	struct config_placement at = {" on the listener", bind};
 
 	if (config_key_path(s).keys[0] == keydoc_find("sites")) {
-		if (!url->is_plain) {
-			bind = arena_printf(
-				r->scratch, "bind = [\"*:443\", \"*:%lu\"];", url->port);
+		if (!is_plain(url)) {
+			bind = arena_printf(r->scratch, "bind = [\"*:443\", \"*:%u\"];", url->port);
 			usual = KEEP_443;
 		}
 		at = config_place_on_sites_listener(
-			r, s, url->is_plain ? SITES_PLAIN_LISTENER : SITES_LISTENER, bind);
+			r, s, is_plain(url) ? SITES_PLAIN_LISTENER : SITES_LISTENER, bind);
 	}
 	config_error_as(r, CONFIG_ERROR, s, at.example,
 		"found %s; a host has no port, so %s; the port belongs%s%s", config_found(r, s),
@@ -184,7 +169,7 @@ static bool listener_sets(struct config_reader *r, const config_setting_t *s, co
 
 /* Without `host`, the site would have HTTPS, so it must become a route. An empty `sites` would open port 443. */
 static void refuse_any_plain_host(
-	struct config_reader *r, const config_setting_t *s, const struct url *url)
+	struct config_reader *r, const config_setting_t *s, const struct url_parts *url)
 {
 	bool is_alone = config_setting_length(config_lookup(s->config, "sites")) == 1 &&
 			!config_lookup(s->config, "discovery");
@@ -193,7 +178,7 @@ static void refuse_any_plain_host(
 
 	if (!is_alone)
 		add_bind(r, &binds, "*", 80);
-	add_bind(r, &binds, "*", url->port ? (unsigned)url->port : 80);
+	add_bind(r, &binds, "*", url->port ? url->port : 80);
 	if (!listener_sets(r, s, "mode"))
 		mode = "mode = \"http\"; ";
 	if (!listener_sets(r, s, "bind"))
@@ -217,7 +202,7 @@ bool config_refuse_url_as_host(struct config_reader *r, const config_setting_t *
 {
 	const char *text = config_setting_get_string(s), *host;
 	bool is_site = config_key_path(s).keys[0] == keydoc_find("sites");
-	struct url url;
+	struct url_parts url = url_split(text);
 
 	if (!text || config_variable_in(r, s))
 		return false;
@@ -226,28 +211,28 @@ bool config_refuse_url_as_host(struct config_reader *r, const config_setting_t *
 			"found %s; several hosts need a list", config_found(r, s));
 		return true;
 	}
-	if (!parse_url(text, &url))
+	if (!is_host_url(&url))
 		return false;
 	host = arena_printf(r->scratch, "host = \"%s%.*s\";",
-		url.is_plain && is_site ? "http://" : "", (int)url.name.n,
-		(const char *)url.name.p);
-	if (url.is_tcp)
+		is_plain(&url) && is_site ? "http://" : "", (int)url.host.n,
+		(const char *)url.host.p);
+	if (url.scheme.n > 0 && !url.is_http && !url.is_https)
 		config_error_needs(r, CONFIG_ERROR, s, "listeners",
 			"is for HTTP and HTTPS; another protocol needs a listener with mode = "
 			"\"tcp\"");
-	else if (is_site && is_any_host(&url) && (url.is_plain || is_of_plain_site(r, s)))
+	else if (is_site && is_any_host(&url) && (is_plain(&url) || is_of_plain_site(r, s)))
 		refuse_any_plain_host(r, s, &url);
-	else if (url.port > 0 && url.port != (url.is_plain ? 80 : 443))
+	else if (url.port > 0 && url.port != (is_plain(&url) ? 80 : 443))
 		refuse_port(r, s, host, &url);
-	else if (span_eq(url.name, span_str("*")))
+	else if (span_eq(url.host, span_str("*")))
 		config_error(
 			r, s, "found %s; to match any host, remove this key", config_found(r, s));
-	else if (url.name.n == 0 || !(url.has_scheme || url.port > 0 || url.path[0]))
+	else if (url.host.n == 0 || !(url.scheme.n > 0 || url.port > 0 || url.rest[0]))
 		return false;
-	else if (url.path[0] && url.path[1])
+	else if (url.rest[0] && url.rest[1])
 		config_error_as(r, CONFIG_ERROR, s,
 			arena_printf(r->scratch, "%s path = \"%.*s\";", host,
-				(int)strspn(url.path, NAME_BYTES "/"), url.path),
+				(int)strspn(url.rest, NAME_BYTES "/"), url.rest),
 			"found %s; the path has its own key", config_found(r, s));
 	else
 		config_error_as(r, CONFIG_ERROR, s, host,

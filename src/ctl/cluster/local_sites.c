@@ -2,6 +2,7 @@
 
 #include "base/span.h"
 #include "net/addr.h"
+#include "url/url.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -62,11 +63,12 @@ bool local_sites_has_server(const struct effective *e, const struct effective_se
 
 static bool is_local(const char *address)
 {
-	const char *url = strstr(address, "://"), *host = url ? url + strlen("://") : address;
+	struct url_parts url = url_split(address);
+	const char *host = url.after_scheme;
 	char bare[ADDR_TEXT_MAX];
 	struct addr a;
 
-	snprintf(bare, sizeof(bare), "%.*s", (int)strcspn(host, "/"), host);
+	snprintf(bare, sizeof(bare), "%.*s", (int)url.authority.n, host);
 	return host[0] == '/' || text_starts(host, "unix:") || text_starts(host, "localhost:") ||
 	       (addr_parse(bare, false, &a) && addr_is_loopback(&a));
 }

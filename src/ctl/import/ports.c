@@ -1,5 +1,7 @@
 #include "ctl/import/ports.h"
 
+#include "url/url.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,7 +26,7 @@ void ports_reserve(struct ports *p, const char *address)
 /* Tests whether an address or a URL names loopback. */
 static bool is_local(const char *text)
 {
-	const char *scheme_end = strstr(text, "://"), *host = scheme_end ? scheme_end + 3 : text;
+	const char *host = url_split(text).after_scheme;
 
 	return strncmp(host, "127.", strlen("127.")) == 0 ||
 	       strncmp(host, "localhost:", strlen("localhost:")) == 0;

@@ -64,11 +64,11 @@ static int rank_of(const struct container *from, const struct container *c, cons
 /* Reads the host name and port. Returns false for other hosts, and for invalid URLs. */
 static bool split(struct scan *r, const char *url, struct names_targets *ret)
 {
-	const char *host = strstr(url, "://") ? strstr(url, "://") + strlen("://") : "";
-	bool is_https = strncasecmp(url, "https:", strlen("https:")) == 0;
+	struct url_parts parts = url_split(url);
 	struct url u;
 
-	if (!url_of_request(is_https, span_of(host, strcspn(host, "/?")), span_str("/"), &u))
+	if (parts.scheme.n == 0 ||
+		!url_of_request(parts.is_https, parts.authority, span_str("/"), &u))
 		return false;
 	*ret = (struct names_targets){.host = arena_strdup(r->arena, u.host), .port = u.port};
 	return !hostname_is_address(span_str(u.host)) && !text_eq(u.host, "localhost");

@@ -3,6 +3,7 @@
 #include "control/security/acme/internal.h"
 #include "control/security/certs/certificates.h"
 #include "tls/traefik_store.h"
+#include "url/url.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -12,7 +13,7 @@
 /* The file does not name the directory, but the account's URL has the same origin. */
 static bool is_same_ca(const struct traefik_resolver *r, const char *directory)
 {
-	size_t scheme = strlen("https://"), n = scheme + strcspn(directory + scheme, "/");
+	size_t n = (size_t)(url_split(directory).rest - directory);
 
 	return !r->account_url ||
 	       (strncasecmp(r->account_url, directory, n) == 0 && r->account_url[n] == '/');

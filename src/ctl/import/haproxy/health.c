@@ -3,6 +3,7 @@
 #include "ctl/import/haproxy/internal.h"
 #include "http/bytes.h"
 #include "regex/regex.h"
+#include "url/url.h"
 
 #include <strings.h>
 
@@ -58,8 +59,8 @@ static void set_request(
 		conf_string(c->health, "method", method);
 	else if (method)
 		hap_differs(c->h, line, "found \"%.40s\"; expected a method", method);
-	if (uri && text_starts(uri, "http://") && strchr(uri + 7, '/')) {
-		uri = strchr(uri + 7, '/');
+	if (uri && url_split(uri).is_http && url_split(uri).rest[0] == '/') {
+		uri = url_split(uri).rest;
 		hap_differs(c->h, line, "the check sends only the path of this URL");
 	}
 	if (uri && uri[0] == '/' && strlen(uri) < HAP_TEXT_MAX && !strchr(uri, '#') &&

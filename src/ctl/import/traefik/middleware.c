@@ -2,6 +2,7 @@
 #include "config-build.h"
 
 #include "ctl/import/traefik/internal.h"
+#include "url/url.h"
 
 enum { STEPS_MAX = 64 };
 
@@ -137,12 +138,10 @@ static void report_differences(struct section *s)
 
 static void check_auth_host(struct traefik *t, struct section *s)
 {
-	const char *url = traefik_string(&s->o, "forwardAuth.address"), *host = strstr(url, "://");
+	struct url_parts u = url_split(traefik_string(&s->o, "forwardAuth.address"));
+	const char *host = arena_printf(t->arena, "%.*s", (int)u.host.n, (const char *)u.host.p);
 
-	if (!host || host[3] == '[')
-		return;
-	host = arena_printf(t->arena, "%.*s", (int)strcspn(host + 3, ":/?"), host + 3);
-	if (names_fail_here(t, host))
+	if (u.scheme.n > 0 && host[0] != '[' && names_fail_here(t, host))
 		traefik_differs(&s->o, "forwardAuth.address",
 			"this name does not resolve outside Docker, and only labels can use the "
 			"names "

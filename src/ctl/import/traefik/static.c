@@ -5,6 +5,7 @@
 #include "ctl/import/traefik/internal.h"
 #include "net/addr.h"
 #include "traefik/default_rule.h"
+#include "url/url.h"
 
 static const struct {
 	const char *path;
@@ -144,16 +145,17 @@ static void read_status(struct traefik *t)
 
 static void read_endpoint(struct section *s, struct conf *docker)
 {
-	const char *endpoint = traefik_string(&s->o, "endpoint"), *host = strstr(endpoint, "://");
+	const char *endpoint = traefik_string(&s->o, "endpoint");
+	const char *host = url_split(endpoint).after_scheme;
 	struct addr addr;
 
 	if (!endpoint[0] || strcmp(endpoint, "unix:///var/run/docker.sock") == 0)
 		return;
 	if (strncmp(endpoint, "unix:///", strlen("unix:///")) == 0)
-		conf_string(docker, "socket", host + strlen("://"));
-	else if (!host || (strncmp(endpoint, "tcp:", 4) != 0 && strncmp(endpoint, "http:", 5) != 0))
+		conf_string(docker, "socket", host);
+	else if (!text_starts(endpoint, "tcp://") && !text_starts(endpoint, "http://"))
 		traefik_reject(&s->o, "endpoint", "unix:///PATH or tcp://IP:PORT");
-	else if (addr_parse(host + 3, false, &addr) || strstr(host, "://localhost:") == host)
+	else if (addr_parse(host, false, &addr) || text_starts(host, "localhost:"))
 		conf_string(docker, "socket", endpoint);
 	else
 		traefik_differs(&s->o, "endpoint",

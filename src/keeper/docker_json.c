@@ -89,6 +89,19 @@ static size_t drop_unused(json_t *container)
 	return before - json_object_size(labels);
 }
 
+static bool has_exited(const json_t *container)
+{
+	return text_eq(json_string_value(json_object_get(container, "State")), "exited");
+}
+
+/* Compose runs a pre_start hook in a container of its own, which has labels of the service. */
+static bool is_hook(const json_t *container)
+{
+	const json_t *labels = json_object_get(container, "Labels");
+
+	return json_string_length(json_object_get(labels, "com.docker.compose.hook")) > 0;
+}
+
 /* Skips white space, and then `c` if it comes next. */
 static bool skip(const char *text, size_t n, size_t *at, char c)
 {
@@ -110,6 +123,9 @@ static bool parse_elements(json_t *list, const char *text, size_t n)
 		return true;
 	do {
 		size_t start = at, values = skip_value(text, n, &at);
+		/* Stopped containers must leave room for the running ones. */
+		bool is_crowded =
+			total > LIST_VALUES_MAX / 4 || json_array_size(list) > LISTED_MAX / 4;
 		json_t *container;
 
 		if (values > DOCUMENT_VALUES_MAX) {
@@ -120,9 +136,7 @@ static bool parse_elements(json_t *list, const char *text, size_t n)
 			container = json_loadb(text + start, at - start, JSON_DECODE_ANY, NULL);
 			values -= drop_unused(container);
 		}
-		/* Stopped containers must leave room for the running ones. */
-		if (text_eq(json_string_value(json_object_get(container, "State")), "exited") &&
-			(total > LIST_VALUES_MAX / 4 || json_array_size(list) > LISTED_MAX / 4)) {
+		if (is_hook(container) || (is_crowded && has_exited(container))) {
 			json_decref(container);
 			continue;
 		}

@@ -9,8 +9,8 @@
 json_t *docker_json_parse(char *text, size_t n);
 
 /* Parses a container list. To bound memory, it parses one container at a time and drops the labels
- * and mounts that discovery does not use. Returns a new array, or NULL if the list is invalid or
- * exceeds the limits in doc/limits.md. */
+ * and mounts that discovery does not use. The containers of Compose hooks are left out. Returns a new
+ * array, or NULL if the list is invalid or exceeds the limits in doc/limits.md. */
 json_t *docker_json_list(char *text, size_t n);
 
 #endif

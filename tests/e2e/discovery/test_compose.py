@@ -316,6 +316,35 @@ def test_one_off_container_is_no_server(node, engine):
     node.wait("dev.test", "dev")
 
 
+def test_container_of_a_pre_start_hook_is_no_server(node, engine):
+    """The hook's container has the project and service labels of `sso`."""
+    def running_hook():
+        assert not deploy.done(), deploy.result()
+        return engine.cli("ps", "--format={{.Names}}", "--filter=label=com.docker.compose.hook")
+
+    gate = {"http.routers.app.middlewares": "gate", "http.middlewares.gate.forwardauth.address": "http://sso/"}
+    hooks = [{"command": ["sh", "-c", "until test -e /done; do sleep 0.1; done"]}]
+    engine.write(app=service("app", gate), sso=service("sso") | {"labels": {}, "pre_start": hooks})
+    node.begin()
+    try:
+        engine.compose("up", "--detach", "app")
+    except AssertionError as error:
+        if "pre_start" not in str(error):
+            raise
+        pytest.skip("pre_start needs Compose 5.3")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        deploy = pool.submit(engine.compose, "up", "--detach", "sso")
+        hook = wait_until(running_hook, 60, "the hook")
+        try:
+            engine.cli("start", "p-sso-1")
+            node.wait("app.test", "app")
+            assert hook not in node.ctl("show", "stat").stdout + node.show() + node.said()
+            assert [node.get("app.test") for _ in range(6)] == ["app"] * 6
+        finally:
+            engine.cli("exec", hook, "touch", "/done", check=False)
+    assert node.get("app.test") == "app"
+
+
 @pytest.mark.long
 def test_hot_upgrade_with_containers_in_each_state(node, engine):
     old = release.built_tree()

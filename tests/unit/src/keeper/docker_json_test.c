@@ -25,3 +25,14 @@ Test(docker_json, a_truncated_list_is_rejected)
 		json_decref(list);
 	}
 }
+
+Test(docker_json, the_container_of_a_hook_is_left_out)
+{
+	char text[] = "[{\"Labels\": {\"com.docker.compose.hook\": \"pre_start\"}},"
+		      " {\"Id\": \"a\", \"Labels\": {\"com.docker.compose.hook\": \"\"}}]";
+	json_t *list = docker_json_list(text, strlen(text));
+
+	cr_assert_eq(json_array_size(list), 1);
+	cr_expect_not_null(json_object_get(json_array_get(list, 0), "Id"));
+	json_decref(list);
+}

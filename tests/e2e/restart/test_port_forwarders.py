@@ -3,6 +3,7 @@
 import contextlib
 import select
 import socket
+import time
 from unittest import mock
 
 import pytest
@@ -211,13 +212,30 @@ def test_unusual_server_becomes_ready_and_stays_so_after_a_crashed_page(node, ha
     application = node.application(handler=handler)
     assert status_of(client) == 200
     assert status_of(send("/crash")) == 502
-    wait_until(lambda: application.paths.count(PROBE) == 2, what="the second probe")
+    wait_until(lambda: application.paths.count(PROBE) >= 2, what="the second probe")
     assert get() == 200
     if handler is DropsProbe:
         wait_until(lambda: application.paths.count("silence") == 2, what="the end of the probe")
     else:
         assert "silence" not in application.paths
     assert get() == 200 and node.count(BEGINS) == 1
+
+
+class StallsOnce(DropsProbe):
+    """Like a container whose network is still being set up when the first request is sent."""
+
+    def do_GET(self):
+        if not self.server.paths:
+            time.sleep(0.5)
+        super().do_GET()
+
+
+def test_stalled_request_does_not_set_the_length_of_the_silence(node):
+    node.start(health=OFF)
+    client = node.send_and_wait()
+    application = node.application(handler=StallsOnce)
+    assert status_of(client) == 200
+    assert [path for path in application.paths if path != "silence"] == [PROBE, PROBE, "/"]
 
 
 class ClosesIdle(Plain):

@@ -79,10 +79,12 @@ def test_application_that_throws_on_an_unknown_method_survives(node, tmp_path):
         assert "got GET /robots.txt" in app.log()
 
 
+@pytest.mark.parametrize("unknown", ["null", "() => setTimeout(process.exit, 400, 1)"],
+                         ids=["at_once", "slowly"])
 @pytest.mark.parametrize("port", [7001, 7005], ids=["direct", "forwarded"])
-def test_probe_keeps_no_application_in_a_crash_loop(node, tmp_path, port):
+def test_probe_keeps_no_application_in_a_crash_loop(node, tmp_path, port, unknown):
     def start(name):
-        command = find("node"), "-e", ROUTED, str(port), "routes[req.url]"
+        command = find("node"), "-e", ROUTED, str(port), f"routes[req.url] || ({unknown})"
         stack.callback((app := Process(node.machine, tmp_path / name, *command)).kill)
         return app
 

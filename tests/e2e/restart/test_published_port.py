@@ -11,9 +11,10 @@ import itertools
 import pytest
 
 from harness import release
-from harness.lab import SLOW, wait_until
+from harness.lab import SLOW, assert_within, wait_until
 from harness.labs.forward_lab import A, forward_labs
 from harness.peers.engines import engine_on
+from harness.peers.packaged_applications import find
 from harness.restart.containers import PORT, install_application, server_command, service
 from harness.restart.traffic import Traffic
 
@@ -25,6 +26,14 @@ listeners = ( { name = "https"; $quic tls = { certificates = ["$certificate"]; }
 sites = ( { host = "%s"; servers = ["127.0.0.1:8080"]; restart_wait = "60s"; %s } );
 """
 HTTP_CHECK = 'health = { type = "http"; path = "/"; };'
+NGINX = """
+daemon off; master_process off; user root root; pid /tmp/pid; events {}
+http {
+    log_format times "$msec $status"; access_log log times;
+    client_body_temp_path .; proxy_temp_path .; fastcgi_temp_path .; uwsgi_temp_path .; scgi_temp_path .;
+    server { listen 8000; if ($http_user_agent ~ aegislb) { return 444; } location / { return 200 $arg_id; } }
+}
+"""
 RATES = {"quiet": 2, "busy": 60}  # requests per second
 
 
@@ -33,11 +42,12 @@ class Project:
         self.lab, self.node, self.engine, self.script = lab, lab.nodes[0], engine, script
         self.folder, self.versions = engine.folder / "app", itertools.count(1)
         self.posts = install_application(self.folder)
+        (self.folder / "nginx.conf").write_text(NGINX)
         self.node.template, lab.address = CONF % (A, keys), self.node.address
         self.deploy()
 
     def deploy(self):
-        self.engine.write(app=service(self.folder, self.script, ports=[f"127.0.0.1:8080:{PORT}"],
+        self.engine.write(app=service(self.folder, self.script, ["/etc/group"], ports=[f"127.0.0.1:8080:{PORT}"],
                                       environment={"VERSION": next(self.versions)}))
         return self.engine.compose("up", "-d")
 
@@ -83,6 +93,22 @@ def test_recreation_behind_a_published_port(start, keys):
     """The container outlives uvicorn, so the published port closes connections before it refuses them."""
     script = f"{server_command('uvicorn')} & trap 'kill $$!; wait; sleep 1' TERM; wait"
     check_recreations(start(script, keys), 1 if keys else 2, "busy")
+
+
+def test_nginx_that_drops_unknown_agents_gets_its_visitors_after_a_second(start):
+    project = start(f"exec {find('nginx')} -e stderr -p . -c nginx.conf")
+    project.node.start()
+    project.await_application()
+    with Traffic(lambda version: project.lab.connect(A, version), rate=10, limit=400) as traffic:
+        await_response(traffic)
+        project.deploy()
+        await_response(traffic)
+    assert not [r for r in traffic.failures() if (r.method, r.outcome) != ("POST", 502)]
+    lines = [line.split() for line in (project.folder / "log").read_text().splitlines()]
+    for (probed, status), (served, _) in itertools.pairwise(lines):
+        if status == "444":
+            assert_within(float(served) - float(probed), 1.5 * SLOW, "the release")
+    print(f"the slowest request took {max(r.ended - r.started for r in traffic.requests):.1f} s")
 
 
 @pytest.mark.long

@@ -15,6 +15,7 @@ enum {
 	CLOSING_MARGIN_MS = 1000, /* the same, and a forwarder is likely */
 	/* Longer than this, the silence before a request could meet the server's own idle timeout. */
 	BEFORE_MAX_MS = 500,
+	STALL_MS = 200, /* a slower close may include the wait for a container's network */
 };
 
 /* Every public site already survives this request. `/` may be the page that crashes. */
@@ -121,11 +122,28 @@ static void start_last_silence(struct port_probe *p)
 	p->_silence = stay_silent(p, margin_ms, REPLY_MS, on_silence_ended);
 }
 
+static void on_repeat_ended(void *arg)
+{
+	struct port_probe *p = arg;
+
+	if (note_result(p, p->_repeat) == PRESENCE_HERE)
+		p->done(p->arg, PRESENCE_HERE);
+	else
+		start_last_silence(p);
+}
+
+static void start_repeat(struct port_probe *p)
+{
+	p->_repeat = send_test(p, TEST_READINESS, REPLY_MS, on_repeat_ended);
+}
+
 static void on_request_ended(void *arg)
 {
 	struct port_probe *p = arg;
 	enum server_presence found = note_result(p, p->_request);
 
+	if (found == PRESENCE_CLOSING && p->_close_ms > STALL_MS && server_is_awaited(p->server))
+		return start_repeat(p);
 	if (found == PRESENCE_CLOSING)
 		return start_last_silence(p);
 	if (test_request_result(p->_request)->error == ETIMEDOUT &&
@@ -171,13 +189,15 @@ static bool is_running(const struct test_request *t)
 
 bool port_probe_is_running(const struct port_probe *p)
 {
-	return is_running(p->_before) || is_running(p->_request) || is_running(p->_silence);
+	return is_running(p->_before) || is_running(p->_request) || is_running(p->_repeat) ||
+	       is_running(p->_silence);
 }
 
 void port_probe_stop(struct port_probe *p)
 {
 	test_request_free(p->_before);
 	test_request_free(p->_request);
+	test_request_free(p->_repeat);
 	test_request_free(p->_silence);
-	p->_before = p->_request = p->_silence = NULL;
+	p->_before = p->_request = p->_repeat = p->_silence = NULL;
 }

@@ -7,6 +7,8 @@
  *
  * So the probe sends a request, and any reply counts. If the connection closes instead, the server may
  * only dislike the request. The probe then opens a silent connection, which a forwarder closes too.
+ * The slower the close, the longer that must last. A close is also slow once while a container's network
+ * comes up, so a returning server that has closed slowly gets the request a second time.
  *
  * Behind a forwarder, an application that dies of the request looks like one that has not started. A
  * CLOSING server therefore gets the request only after a silent connection has stayed open.
@@ -36,7 +38,7 @@ struct port_probe {
 	void *arg;
 
 	/* The connections of one probe, in order. Each may be NULL. */
-	struct test_request *_before, *_request, *_silence;
+	struct test_request *_before, *_request, *_repeat, *_silence;
 
 	/* Kept from one probe to the next. */
 	enum port_probe_effect _effect;

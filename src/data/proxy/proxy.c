@@ -335,8 +335,8 @@ static enum http_proxy_state attempt(struct http_exchange *x)
 		return HTTP_PROXY_NEXT;
 	outcome_begin(x);
 	/* Restarts in quick succession would otherwise use up the retries of a GET. */
-	if (x->restart.is_enabled && (!can_be_sent_twice(x) || x->deliveries > 0))
-		accept_wait_begin(x->proxy->upstream);
+	accept_wait_begin(x->proxy->upstream,
+		x->restart.is_enabled && (!can_be_sent_twice(x) || x->deliveries > 0));
 	if (x->proxy->upstream->connected)
 		http_account_server_reused(x);
 	return HTTP_PROXY_NEXT;

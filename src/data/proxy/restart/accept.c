@@ -275,11 +275,11 @@ bool accept_wait_replaces(const struct http_upstream *idle, const struct http_ex
 	return r->count++ < REPLACEMENTS_PER_S;
 }
 
-void accept_wait_begin(struct http_upstream *u)
+void accept_wait_begin(struct http_upstream *u, bool needs_accept)
 {
 	struct accept_wait *w;
 
-	if (u->is_stream || u->connected || !is_observable(&u->to))
+	if (!needs_accept || u->is_stream || u->connected || !is_observable(&u->to))
 		return;
 	w = ensure_poll(u->proxy) ? calloc(1, sizeof(*w)) : NULL;
 	if (!w)

@@ -14,7 +14,7 @@ bool accept_wait_replaces(const struct http_upstream *idle, const struct http_ex
 
 /* Sets u->accept_wait on a new plain HTTP/1.1 connection to a loopback address or a UNIX socket.
  * Without memory or descriptors, the request is not held. */
-void accept_wait_begin(struct http_upstream *u);
+void accept_wait_begin(struct http_upstream *u, bool needs_accept);
 
 /* Runs before each send while u->accept_wait is set. Returns 0 to send, -EAGAIN to wait for a wake-up,
  * or another negative errno if the connection has failed with nothing sent. */

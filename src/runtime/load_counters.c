@@ -113,6 +113,7 @@ struct load *load_new(const struct load_size *size)
 	load->tickets = sparse_new(size->backends + 1, sizeof(*load->tickets));
 	load->active = sparse_new(size->servers + 1, sizeof(*load->active));
 	load->pages = sparse_new(LOAD_PAGES, sizeof(*load->pages));
+	load->address_checks = sparse_new(size->servers + 1, sizeof(*load->address_checks));
 	load->queued = sparse_new(size->backends + 1, sizeof(*load->queued));
 	load->slots = fair_queue_new(load_server_queue(load, size->servers));
 	load->retry_budgets = sparse_new(size->backends + 1, sizeof(*load->retry_budgets));
@@ -122,7 +123,7 @@ struct load *load_new(const struct load_size *size)
 	load->per_limit = sparse_new(size->limits + 1, sizeof(*load->per_limit));
 	if (!load->tickets || !load->active || !load->pages || !load->queued || !load->slots ||
 		!load->retry_budgets || !load->shares || !load->shares_table ||
-		!load->per_listener || !load->per_limit) {
+		!load->per_listener || !load->per_limit || !load->address_checks) {
 		load_free(load);
 		return NULL;
 	}
@@ -144,6 +145,7 @@ void load_free(struct load *load)
 	free(load->per_listener);
 	free(load->active);
 	free(load->pages);
+	free(load->address_checks);
 	free(load->queued);
 	free(load->shares_table);
 	free(load->shares);

@@ -39,6 +39,8 @@ struct load {
 	struct fair_queue *slots;    /* shares the connection slots of full backends fairly */
 	_Atomic uint32_t *active;    /* by server id: connections open or being opened to it */
 	_Atomic uint32_t *pages;     /* LOAD_PAGES of them; see data/proxy/outcome.c */
+	/* By server id; see runtime/address_check.h. */
+	_Atomic uint64_t *address_checks;
 	/* Overload protection: lib/overload. The arrays are by backend slot. */
 	struct retry_budget *retry_budgets;
 	struct queue_shares *shares;

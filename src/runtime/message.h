@@ -101,13 +101,14 @@ struct client_offenses {
 
 enum worker_event_kind {
 	WORKER_EVENT_CONNECT_FAILED, /* passive health: server `server` refused or timed out, `error` is an errno */
-	WORKER_EVENT_SERVER_CLOSED,	/* with restart_wait: `server` closed without a response */
-	WORKER_EVENT_SYMPTOM,		/* items.symptom is about `server` */
-	WORKER_EVENT_SESSIONS,		/* sessions[n] in `items` */
-	WORKER_EVENT_ERRORS,		/* errors[n] in `items` */
-	WORKER_EVENT_AUTH_FAILED,	/* errors[0].name is the user; n is 0 if out of memory */
-	WORKER_EVENT_LIMIT_USAGE,	/* passed[n] in `items` */
-	WORKER_EVENT_OFFENSES,		/* offenses[n] in `items` */
+	WORKER_EVENT_SERVER_CLOSED, /* with restart_wait: `server` closed without a response */
+	WORKER_EVENT_CHECK_ADDRESS, /* `tag` is the address_check_key() of a connection to `server` */
+	WORKER_EVENT_SYMPTOM,	    /* items.symptom is about `server` */
+	WORKER_EVENT_SESSIONS,	    /* sessions[n] in `items` */
+	WORKER_EVENT_ERRORS,	    /* errors[n] in `items` */
+	WORKER_EVENT_AUTH_FAILED,   /* errors[0].name is the user; n is 0 if out of memory */
+	WORKER_EVENT_LIMIT_USAGE,   /* passed[n] in `items` */
+	WORKER_EVENT_OFFENSES,	    /* offenses[n] in `items` */
 	WORKER_EVENT_FAILED_REQUESTS,	/* failed[n] in `items` */
 	WORKER_EVENT_SAMPLES,		/* samples[n] in `items` */
 	WORKER_EVENT_REDIS,		/* an outage if items.away is set, otherwise a recovery */

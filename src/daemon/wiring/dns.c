@@ -1,6 +1,7 @@
 /* Connects the resolver, and passes its answers to the server table, the cluster and the VIP election. */
 #include "control/admin/commands/commands.h"
 #include "control/backends/dns/apply.h"
+#include "control/backends/dns/verify.h"
 #include "control/cluster/cluster.h"
 #include "control/core/metrics_writer.h"
 #include "control/failover/vip/vip.h"
@@ -45,6 +46,7 @@ void dns_peers_apply(const struct subsystems *s, bool force)
 static void apply_servers(struct subsystems *s)
 {
 	dns_apply_servers(s->resolver, s->process->config, s->servers, s->overrides);
+	dns_verify_update(s->resolver, s->servers);
 }
 
 static void on_answers_changed(void *arg)
@@ -84,6 +86,7 @@ static bool open_resolver(struct subsystems *s)
 	s->resolver = resolver_new(&(struct resolver_deps){.base = s->base,
 					   .process = s->process,
 					   .store = s->store,
+					   .load = s->load,
 					   .changed = on_answers_changed,
 					   .arg = s},
 		s->setup.handoff ? s->setup.handoff->state : NULL);

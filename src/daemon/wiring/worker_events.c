@@ -2,7 +2,7 @@
 #include "daemon/wiring/subsystem.h"
 
 #include "base/list.h"
-#include "control/backends/dns/resolver.h"
+#include "control/backends/dns/verify.h"
 #include "control/backends/health/shared_health.h"
 #include "control/backends/outliers/outliers.h"
 #include "control/backends/servers/localhost.h"
@@ -45,6 +45,9 @@ static void dispatch(const struct subsystems *s, struct worker_event *r, struct 
 		break;
 	case WORKER_EVENT_SERVER_CLOSED:
 		servers_note_close(s->servers, servers_by_id(s->servers, r->server), now);
+		break;
+	case WORKER_EVENT_CHECK_ADDRESS:
+		dns_verify(s->resolver, s->servers, r->server, (uint32_t)r->tag);
 		break;
 	case WORKER_EVENT_SYMPTOM:
 		outliers_on_symptom(s->outliers, r->server, r->items.symptom);

@@ -1,5 +1,6 @@
 """A name without a dot may be a container's, whose address goes to another container when it stops."""
 
+import concurrent.futures
 import contextlib
 import json
 import socket
@@ -14,7 +15,7 @@ from types import SimpleNamespace
 import pytest
 
 from harness.actors import AEGISLB
-from harness.lab import inside, wait_until
+from harness.lab import SLOW, assert_within, inside, wait_until
 from harness.labs.discovery_lab import Discovering, Page
 from harness.labs.endpoints import loopback_namespace
 from harness.peers.engines import Dockerd
@@ -22,11 +23,12 @@ from harness.peers.threaded_server import ThreadedServer
 
 DOCKER, LAN, ONE, TWO = "127.0.0.11", "127.0.0.2", "127.0.1.1", "127.0.1.2"
 A, PTR = 1, 12
+DOCKER_TTL = 600
 RCODES = {"servfail": 2, "nxdomain": 3, "refused": 5, "timeout": None}
 
 
 class Nameserver(socketserver.BaseRequestHandler):
-    """Responds from `server.names` with Docker's TTL, and otherwise with `server.failure`."""
+    """Responds from `server.names` with `server.ttl`, and otherwise with `server.failure`."""
 
     def handle(self):
         query, sock = self.request
@@ -38,21 +40,23 @@ class Nameserver(socketserver.BaseRequestHandler):
         values = [socket.inet_aton(ip) for ip in ips if kind == A]
         self.server.queries.append(time.monotonic())
         if kind == PTR:
-            values = [bytes([len(name)]) + name.encode() + b"\3net\0" for name in names
-                      if ".".join(labels[3::-1]) in names[name]]
+            owners = [self.server.owner or name for name in names if ".".join(labels[3::-1]) in names[name]]
+            values = [bytes([len(owner)]) + owner.encode() + b"\3net\0" for owner in owners]
         rcode = 0 if ips or values else RCODES[self.server.failure]
         if rcode is None:
             return
-        records = b"".join(struct.pack("!HHHIH", 0xc00c, kind, 1, 600, len(v)) + v for v in values)
+        records = b"".join(struct.pack("!HHHIH", 0xc00c, kind, 1, self.server.ttl, len(v)) + v for v in values)
         header = query[:2] + struct.pack("!5H", 0x8180 | rcode, 1, len(values), 0, 0)
         sock.sendto(header + query[12:at + 5] + records, self.client_address)
 
 
 class Node(Discovering):
-    def launch(self, nameserver, health='health = "off";', servers='"app:80"', search="lan", max_ttl="10m"):
+    def launch(self, nameserver, health='health = "off";', servers='"app:80"', search="lan", max_ttl="10m",
+               min_ttl="1s", workers=1):
         self.conf.write_text(f"""
-            workers = 1; state_dir = "{self.folder}/state"; status = {{ socket = "{self.folder}/socket"; }};
-            dns = {{ nameservers = ["{nameserver}"]; search = ["{search}"]; max_ttl = "{max_ttl}"; }};
+            workers = {workers}; state_dir = "{self.folder}/state"; status = {{ socket = "{self.folder}/socket"; }};
+            dns = {{ nameservers = ["{nameserver}"]; search = ["{search}"]; max_ttl = "{max_ttl}";
+                     min_ttl = "{min_ttl}"; }};
             listeners = ( {{ mode = "http"; bind = "127.0.0.1:{self.port}"; routes = ( {{ backend = "app"; }} ); }} );
             backends = ( {{ name = "app"; servers = [{servers}]; {health} }} );""")
         self.begin()
@@ -79,7 +83,7 @@ def resolver_options(monkeypatch):
 @pytest.fixture
 def dns():
     with loopback_namespace(), contextlib.ExitStack() as stack:
-        state = SimpleNamespace(names={"app": [ONE]}, failure="refused", queries=[])
+        state = SimpleNamespace(names={"app": [ONE]}, failure="refused", queries=[], ttl=DOCKER_TTL, owner=None)
         for ip in DOCKER, LAN:
             server = stack.enter_context(
                 socketserver.UDPServer((ip, 53), lambda request, client, _: Nameserver(request, client, state)))
@@ -207,24 +211,119 @@ def test_lookups_of_a_container_back_off_after_30_failures(dns, node):
     node.expect("app")
 
 
-def test_dockerd_gives_the_address_to_another_container(tmp_path):
+# --- checking the address of a new connection ---
+
+def visit(node, seconds):
+    """Returns the responses to requests that do not wait for each other."""
+    with concurrent.futures.ThreadPoolExecutor(64) as pool:
+        sent = [time.sleep(0.02) or pool.submit(node.get, "public.test") for _ in range(int(seconds * 50))]
+    return [request.result() for request in sent]
+
+
+@pytest.mark.parametrize("failure", RCODES)
+def test_failing_nameserver_costs_a_running_container_no_request(dns, node, failure):
+    node.launch(DOCKER, min_ttl="10m")
+    dns.failure, dns.names, dns.queries = failure, {}, []
+    started = time.monotonic()
+    assert {time.sleep(0.05) or node.get("public.test") for _ in range(30)} == {"app"}
+    assert_within(time.monotonic() - started, 1.5 + 1 * SLOW, "30 requests")
+    assert len(dns.queries) <= 8 * (1 + (time.monotonic() - started) // 5)
+
+
+@pytest.mark.parametrize("nameserver, name, ttl", [
+    (LAN, "app", DOCKER_TTL), (DOCKER, "app", 300), (DOCKER, "app.lan", DOCKER_TTL)],
+    ids=["lan", "forwarded", "forwarded_with_search_domain"])
+def test_visitors_cause_no_queries_for_a_name_that_is_no_container(dns, node, nameserver, name, ttl):
+    dns.names, dns.ttl, dns.owner, dns.failure = {name: [ONE]}, ttl, "nas", "nxdomain"
+    node.launch(nameserver, min_ttl="10m")
+    dns.queries = []
+    assert set(visit(node, 0.6)) == {"app"} and not dns.queries
+
+
+def test_only_containers_with_new_connections_cause_queries(dns, node):
+    """All workers share one answer, and the 100 backups get no connection."""
+    dns.names |= {f"idle{i}": [TWO] for i in range(100)}
+    backups = (f'{{ address = "idle{i}:80"; backup = true; }}' for i in range(100))
+    node.launch(DOCKER, servers=", ".join(['{ address = "app:80"; }', *backups]), min_ttl="10m", workers=16)
+    wait_until(lambda: node.ctl("show", "dns").stdout.count(TWO) == 100, what="all names")
+    dns.queries = []
+    time.sleep(0.6)
+    assert not dns.queries
+    started = time.monotonic()
+    assert set(visit(node, 1)) == {"app"}
+    assert 0 < len(dns.queries) <= 2 * (1 + (time.monotonic() - started) / 0.2)
+
+
+def test_replicas_with_an_alias_keep_their_turns(dns, node):
+    """Compose's containers have other names than their service."""
+    node.serve(TWO, "second")
+    dns.names, dns.owner = {"app": [ONE, TWO]}, "p-app-1"
+    node.launch(DOCKER)
+    assert sorted(time.sleep(0.25) or node.get("public.test") for _ in range(4)) == ["app", "app", "second", "second"]
+
+
+@pytest.mark.parametrize("step", ["start", "reload", "hot_upgrade"])
+def test_request_follows_a_container_whose_address_was_taken_since_the_last_lookup(dns, node, step):
+    node.launch(DOCKER, min_ttl="10m", workers=16)
+    if step == "reload":
+        assert node.ctl("reload").returncode == 0
+    elif step == "hot_upgrade":
+        node.hot_upgrade()
+    node.serve(TWO, "app")
+    time.sleep(0.3 * SLOW)  # the last answer expires, and the lookup that follows a reload ends
+    dns.names, node.app.word = {"admin": [ONE], "app": [TWO]}, b"admin"
+    assert set(visit(node, 0.2)) == {"app"}
+
+
+@pytest.mark.parametrize("failure", ["nxdomain", "timeout"])
+def test_no_request_reaches_the_successor_of_a_stopped_container(dns, node, failure):
+    node.launch(DOCKER, min_ttl="10m")
+    time.sleep(0.3)
+    dns.failure, dns.names, node.app.word = failure, {"admin": [ONE]}, b"admin"
+    assert set(visit(node, 0.2)) <= {502, 503}
+
+
+@pytest.fixture
+def dockerd(tmp_path):
+    """Yields the engine, and a node on its network. The nameserver to which Docker forwards never responds."""
     with contextlib.ExitStack() as stack:
         machine = stack.enter_context(loopback_namespace())
         engine = stack.enter_context(Dockerd(machine, Path(stack.enter_context(tempfile.TemporaryDirectory()))))
         engine.cli("network", "create", "--internal", "net")
-
-        def run(name):
-            engine.run(name, {}, "--network=net", "--dns=127.0.0.1")
-            return engine.get(f"/containers/{name}/json")["NetworkSettings"]
-
-        namespace = f"/proc/{engine.process.pid}/root" + run("proxy")["SandboxKey"].removeprefix("/var")
-        address = run("app")["Networks"]["net"]["IPAddress"]
+        namespace = f"/proc/{engine.process.pid}/root" + run(engine, "proxy")["SandboxKey"].removeprefix("/var")
         stack.enter_context(inside(SimpleNamespace(fd=stack.enter_context(open(namespace)).fileno())))
         node = Node(tmp_path)
         stack.callback(node.end)
-        node.launch(DOCKER)
-        engine.cli("kill", "app")
-        assert run("admin")["Networks"]["net"]["IPAddress"] == address
-        node.expect(503)
-        engine.cli("start", "app")
-        node.expect("app")
+        yield engine, node
+
+
+def run(engine, name):
+    engine.run(name, {}, "--network=net", "--dns=127.0.0.1")
+    return engine.get(f"/containers/{name}/json")["NetworkSettings"]
+
+
+def test_dockerd_gives_the_address_to_another_container(dockerd):
+    engine, node = dockerd
+    address = run(engine, "app")["Networks"]["net"]["IPAddress"]
+    node.launch(DOCKER)
+    engine.cli("kill", "app")
+    assert run(engine, "admin")["Networks"]["net"]["IPAddress"] == address
+    node.expect(503)
+    engine.cli("start", "app")
+    node.expect("app")
+
+
+def test_dockerd_restarts_two_containers_in_another_order(dockerd):
+    """The connects that begin while the address has no owner succeed a second later, with the wrong one."""
+    engine, node = dockerd
+    address = run(engine, "app")["Networks"]["net"]["IPAddress"]
+    run(engine, "admin")
+    node.launch(DOCKER, min_ttl="10m")  # so that no regular lookup comes at a lucky moment
+    with concurrent.futures.ThreadPoolExecutor(128) as pool:
+        restart = pool.submit(lambda: [engine.cli(*command) for command in (
+            ("kill", "app", "admin"), ("start", "admin"), ("start", "app"))])
+        seen = [time.sleep(0.05) or pool.submit(node.get, "public.test") for _ in iter(restart.done, True)]
+    restart.result()
+    assert engine.get("/containers/admin/json")["NetworkSettings"]["Networks"]["net"]["IPAddress"] == address
+    assert "admin" not in [request.result() for request in seen]
+    node.expect("app")

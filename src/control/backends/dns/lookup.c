@@ -4,6 +4,7 @@
 
 #include "base/fnv.h"
 #include "base/hostname.h"
+#include "base/mono.h"
 #include "base/span.h"
 #include "control/core/thread.h"
 
@@ -16,9 +17,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 enum { TRIES = 2, SOCKETS_MAX = 2 * CONFIG_NAMESERVERS_MAX, ANY_PORT = 9 };
+
+enum {
+	DOCKER_TTL_S = 600, /* of its own records */
+	VERIFY_NAME_MS = 50,
+	VERIFY_OWNER_MS = 100,
+};
 
 struct dns_lookup {
 	struct thread_job job;
@@ -35,6 +43,7 @@ struct dns_lookup {
 	int family;
 	struct pollfd sockets[SOCKETS_MAX];
 	unsigned pending; /* queries */
+	bool is_bare;	  /* the name was found without a search domain */
 	struct dns_result result;
 	char strings[]; /* the name and the search domains */
 };
@@ -172,6 +181,7 @@ static void add_addresses(
 	bool ipv4 = add_family(q, info, AF_INET, false);
 	bool ipv6 = add_family(q, info, AF_INET6, ipv4);
 
+	q->lookup->is_bare = info->name && strcasecmp(info->name, q->name) == 0;
 	for (const struct ares_addrinfo_cname *c = info->cnames; c; c = c->next)
 		limit_ttl(q->lookup, c->ttl);
 	/* c-ares reports success even if one of the A and AAAA queries timed out. */
@@ -360,9 +370,9 @@ static void on_socket_state(void *arg, ares_socket_t fd, int readable, int writa
 }
 
 /* Waits for one socket or for a timeout, and lets c-ares handle it. */
-static void process(struct dns_lookup *l)
+static void process(struct dns_lookup *l, uint64_t max_us)
 {
-	struct timeval wait, longest = {1, 0};
+	struct timeval wait, longest = {0, (suseconds_t)MIN(max_us, 999999)};
 	const struct timeval *t = ares_timeout(l->channel, &longest, &wait);
 	struct pollfd ready = {0};
 
@@ -461,8 +471,72 @@ static void check_owners(struct dns_lookup *l)
 	for (size_t i = 0; i < l->previous.n; i++)
 		query_owner(l, &l->previous.records[i].addr);
 	while (l->pending > 0 && !l->result.is_reassigned)
-		process(l);
+		process(l, UINT64_MAX);
 }
+
+/* --- verifying an address --- */
+
+static void on_verified_name(void *arg, int status, int timeouts, struct ares_addrinfo *info)
+{
+	struct dns_lookup *l = arg;
+
+	(void)timeouts;
+	l->pending--;
+	if (status == ARES_SUCCESS) {
+		for (const struct ares_addrinfo_node *n = info->nodes; n; n = n->ai_next) {
+			struct addr a = addr_from_sockaddr(n->ai_addr);
+
+			l->result.is_confirmed |= addr_ip_eq(&a, &l->previous.records[0].addr);
+		}
+		l->result.is_reassigned |= !l->result.is_confirmed;
+	}
+	if (info)
+		ares_freeaddrinfo(info);
+}
+
+/* Waits for the queries, until the address is confirmed or, with `ends_early`, found to be reassigned. */
+static void await_verdict(struct dns_lookup *l, uint64_t ms, bool ends_early)
+{
+	struct mono end = mono_add_ms(mono_now(), ms);
+
+	while (l->pending > 0 && !l->result.is_confirmed &&
+		!(ends_early && l->result.is_reassigned) && !mono_reached(mono_now(), end))
+		process(l, mono_diff_us(mono_now(), end));
+}
+
+/* The query for a stopped container's name may hang at another nameserver, so the owner's need not wait for it.
+ * An owner with another name proves nothing while the first query may merely be slow, because Compose makes a
+ * service's name only an alias. The final dot keeps the search domains, and so other nameservers, out of it. */
+static void verify(struct dns_lookup *l)
+{
+	const struct addr *a = &l->previous.records[0].addr;
+	const struct ares_addrinfo_hints hints = {
+		.ai_flags = ARES_AI_NOSORT, .ai_family = a->family, .ai_socktype = SOCK_STREAM};
+	char absolute[HOSTNAME_SIZE + 1];
+
+	snprintf(absolute, sizeof(absolute), "%s.", l->request.name);
+	l->pending++;
+	ares_getaddrinfo(l->channel, absolute, NULL, &hints, on_verified_name, l);
+	await_verdict(l, VERIFY_NAME_MS, true);
+	if (l->result.is_confirmed || l->result.is_reassigned)
+		return;
+	query_owner(l, a);
+	await_verdict(l, VERIFY_OWNER_MS, true);
+	await_verdict(l, VERIFY_NAME_MS, false);
+	l->result.is_reassigned &= !l->result.is_confirmed;
+}
+
+static void run_verification(void *arg)
+{
+	struct dns_lookup *l = arg;
+
+	if (open_channel(l, &l->conf) == ARES_SUCCESS)
+		verify(l);
+	if (l->channel)
+		ares_destroy(l->channel);
+}
+
+/* --- resolving a name --- */
 
 static void run(void *arg)
 {
@@ -478,10 +552,12 @@ static void run(void *arg)
 		query_host(l, l->request.name, (struct dns_record){0}, l->family, on_host);
 	}
 	while (l->pending > 0)
-		process(l);
+		process(l, UINT64_MAX);
 	if (status == ARES_SUCCESS && dns_is_short(l->request.name)) {
 		l->result.is_from_engine = asks_docker(l) || asks_podman(&l->conf);
 		l->result.may_be_container = l->result.is_from_engine || runs_in_podman();
+		l->result.is_container =
+			asks_docker(l) && l->is_bare && l->result.ttl_s == DOCKER_TTL_S;
 		if (!l->result.is_confirmed)
 			check_owners(l);
 	}
@@ -531,8 +607,8 @@ static struct dns_lookup *copy_input(
 	return l;
 }
 
-struct dns_lookup *dns_lookup_start(
-	const struct dns_request *request, const struct config_dns *conf)
+static struct dns_lookup *start(
+	const struct dns_request *request, const struct config_dns *conf, void (*job)(void *arg))
 {
 	static const int families[] = {[DNS_FAMILY_ANY] = AF_UNSPEC,
 		[DNS_FAMILY_IPV4] = AF_INET,
@@ -545,11 +621,23 @@ struct dns_lookup *dns_lookup_start(
 	l->result.ttl_s = UINT32_MAX;
 	for (size_t i = 0; i < SOCKETS_MAX; i++)
 		l->sockets[i].fd = -1;
-	if (thread_job_init(&l->job, request->base, run, on_done, l) &&
+	if (thread_job_init(&l->job, request->base, job, on_done, l) &&
 		thread_job_start(&l->job) == 0)
 		return l;
 	dns_lookup_free(l);
 	return NULL;
+}
+
+struct dns_lookup *dns_lookup_start(
+	const struct dns_request *request, const struct config_dns *conf)
+{
+	return start(request, conf, run);
+}
+
+struct dns_lookup *dns_lookup_verify(
+	const struct dns_request *request, const struct config_dns *conf)
+{
+	return start(request, conf, run_verification);
 }
 
 void dns_lookup_free(struct dns_lookup *l)

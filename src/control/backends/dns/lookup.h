@@ -19,6 +19,7 @@ struct dns_result {
 	/* These are set only for a short name. */
 	bool is_from_engine;   /* dns_asks_engine() */
 	bool may_be_container; /* the same, or the nameserver is unknown and we run in Podman */
+	bool is_container;     /* Docker has responded itself, and has not forwarded the query */
 };
 
 struct dns_request {
@@ -35,6 +36,11 @@ bool dns_asks_engine(const struct config_dns *conf);
 
 /* Copies its arguments. Returns NULL if out of memory, descriptors or threads. */
 struct dns_lookup *dns_lookup_start(
+	const struct dns_request *request, const struct config_dns *conf);
+
+/* Does the same, but only tests, within 0.2 s, whether the one address in `previous` still belongs to the container
+ * of that name. The result has is_confirmed if it does, is_reassigned if it does not, or neither. */
+struct dns_lookup *dns_lookup_verify(
 	const struct dns_request *request, const struct config_dns *conf);
 
 /* Cancels a running lookup. Safe in `done`. Accepts NULL. */

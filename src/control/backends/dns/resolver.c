@@ -177,8 +177,11 @@ static bool take_result(struct dns_entry *e, const struct dns_result *result)
 
 	changed |= n->is_unconfirmed == result->is_confirmed;
 	n->is_unconfirmed = !result->is_confirmed;
-	if (result->is_confirmed)
+	if (result->is_confirmed) {
 		n->n_failed = 0;
+		changed |= n->is_container != result->is_container;
+		n->is_container = result->is_container;
+	}
 	n->error = result->error;
 	e->failures = result->error ? e->failures + 1 : 0;
 	e->negatives = result->error && !result->transient ? e->negatives + 1 : 0;
@@ -433,6 +436,7 @@ void resolver_free(struct resolver *r)
 {
 	if (!r)
 		return;
+	resolver_cancel_verifications(r);
 	for (size_t i = 0; i < r->n; i++)
 		free_entry(r->entries[i]);
 	event_free_if(r->timer);

@@ -21,6 +21,7 @@ struct dns_name {
 	struct mono due;	  /* the next lookup */
 	uint64_t duration_us;	  /* of the last lookup */
 	bool is_unconfirmed;	  /* the last lookup found no address */
+	bool is_container;	  /* the last answer was Docker's own */
 	/* For a short name: the servers to which a connect has failed since the last confirmation. */
 	struct addr *failed;
 	size_t n_failed;
@@ -54,6 +55,7 @@ struct resolver_deps {
 	struct event_base *base;
 	const struct process *process;
 	struct store *store;
+	struct load *load;
 	void (*changed)(void *arg); /* an answer or an error changed */
 	void *arg;
 };

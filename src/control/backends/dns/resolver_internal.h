@@ -2,6 +2,7 @@
 #ifndef CONTROL_BACKENDS_DNS_RESOLVER_INTERNAL_H
 #define CONTROL_BACKENDS_DNS_RESOLVER_INTERNAL_H
 
+#include "base/list.h"
 #include "control/backends/dns/resolver.h"
 
 struct dns_entry {
@@ -10,6 +11,7 @@ struct dns_entry {
 	struct dns_lookup *lookup;     /* NULL unless one is running */
 	struct mono started, finished; /* of the last lookup; zero before the first */
 	unsigned failures, negatives;  /* consecutive */
+	unsigned unverified;	       /* consecutive verifications without an answer */
 	struct mono first_negative;    /* valid while negatives > 0 */
 	bool active;		       /* in the current configuration, not just prefetched */
 	bool marked;		       /* used within resolver_configure() */
@@ -24,6 +26,7 @@ struct resolver {
 	struct event *timer;   /* starts the lookups that are due */
 	struct event *changed; /* combines changes that arrive together */
 	struct dns_stats stats;
+	struct list verifications; /* the running ones of verify.c */
 };
 
 /* Finds or creates an entry. Returns NULL if out of memory. */
@@ -31,6 +34,9 @@ struct dns_entry *resolver_entry(struct resolver *r, const char *name);
 
 /* Adds to n->failed. Returns false if the server is listed already, or if out of memory. */
 bool dns_name_add_failed(struct dns_name *n, const struct addr *server);
+
+/* verify.c: ends the running verifications without a verdict. */
+void resolver_cancel_verifications(struct resolver *r);
 
 /* saved.c: restores the answers, and queues a write of the state file. */
 void resolver_load(struct resolver *r, const char *handoff);

@@ -1,6 +1,7 @@
 #include "data/proxy/restart/accept.h"
 
 #include "data/proxy/relay.h"
+#include "data/proxy/restart/address.h"
 #include "net/sock_diag.h"
 #include "net/stream.h"
 
@@ -46,15 +47,23 @@ struct accept_wait {
 	struct addr local;
 	enum sock_diag_accept state;
 	bool is_holding;
+	bool is_for_address; /* `state` stands for the verdict on a container's address */
 };
 
 static void look_up(struct accept_wait *w)
 {
+	static const enum sock_diag_accept states[] = {[ADDRESS_PENDING] = SOCK_DIAG_QUEUED,
+		[ADDRESS_USABLE] = SOCK_DIAG_UNKNOWN,
+		[ADDRESS_WRONG] = SOCK_DIAG_ABSENT};
 	const struct http_upstream *u = w->upstream;
 	int fd = u->proxy->accept_poll->diag_fd;
 
-	w->state = u->to.addr.family == AF_UNIX ? sock_diag_unix_accept(fd, u->link.watch.fd)
-						: sock_diag_tcp_accept(fd, &u->to.addr, &w->local);
+	if (w->is_for_address)
+		w->state = states[address_verdict_on(u)];
+	else if (u->to.addr.family == AF_UNIX)
+		w->state = sock_diag_unix_accept(fd, u->link.watch.fd);
+	else
+		w->state = sock_diag_tcp_accept(fd, &u->to.addr, &w->local);
 }
 
 /* --- polling --- */
@@ -154,7 +163,7 @@ static void on_slow(struct timer *t)
 	look_up(w);
 	/* Held uploads can fill the flow control window of their client's connection. The server may be
 	 * reading another upload of that connection, and would then never accept these. */
-	if (w->state == SOCK_DIAG_QUEUED && x->protocol->lacks_window &&
+	if (w->state == SOCK_DIAG_QUEUED && !w->is_for_address && x->protocol->lacks_window &&
 		x->protocol->lacks_window(x))
 		w->state = SOCK_DIAG_UNKNOWN;
 	if (w->state == SOCK_DIAG_QUEUED)
@@ -179,6 +188,8 @@ static bool is_closed(const struct accept_wait *w)
 {
 	const struct link *l = &w->upstream->link;
 
+	if (w->is_for_address && w->state == SOCK_DIAG_ABSENT)
+		return true;
 	return ((w->is_holding && w->state == SOCK_DIAG_ABSENT) || !link_is_idle(l)) &&
 	       !link_has_unread(l);
 }
@@ -278,13 +289,18 @@ bool accept_wait_replaces(const struct http_upstream *idle, const struct http_ex
 void accept_wait_begin(struct http_upstream *u, bool needs_accept)
 {
 	struct accept_wait *w;
+	bool is_for_address;
 
-	if (!needs_accept || u->is_stream || u->connected || !is_observable(&u->to))
+	if (u->is_stream || u->connected)
+		return;
+	is_for_address = !u->to.tls && address_needs_check(u);
+	if (!is_for_address && !(needs_accept && is_observable(&u->to)))
 		return;
 	w = ensure_poll(u->proxy) ? calloc(1, sizeof(*w)) : NULL;
 	if (!w)
 		return;
 	w->upstream = u;
+	w->is_for_address = is_for_address;
 	list_init(&w->of_poll);
 	list_init(&w->same_server);
 	timer_init(&w->slow, on_slow);

@@ -2,7 +2,10 @@
  *
  * A server that shuts down may keep its listening socket until it exits, as gunicorn does. The kernel
  * completes connections meanwhile, and resets them at the exit. A request that was written to one
- * cannot be told from a processed one. An unwritten one can wait for the restart. */
+ * cannot be told from a processed one. An unwritten one can wait for the restart.
+ *
+ * In the same way, it holds any request to a container until the address is known to be that container's
+ * (restart/address.h). That is checked after the connect, because a repeated SYN can reach a new owner. */
 #ifndef DATA_PROXY_RESTART_ACCEPT_H
 #define DATA_PROXY_RESTART_ACCEPT_H
 
@@ -12,8 +15,8 @@
  * A server that shuts down may leave idle connections open without reading them. */
 bool accept_wait_replaces(const struct http_upstream *idle, const struct http_exchange *x);
 
-/* Sets u->accept_wait on a new plain HTTP/1.1 connection to a loopback address or a UNIX socket.
- * Without memory or descriptors, the request is not held. */
+/* Sets u->accept_wait on a new plain HTTP/1.1 connection to a container, and with `needs_accept` on one to a
+ * loopback address or a UNIX socket. Without memory or descriptors, the request is not held. */
 void accept_wait_begin(struct http_upstream *u, bool needs_accept);
 
 /* Runs before each send while u->accept_wait is set. Returns 0 to send, -EAGAIN to wait for a wake-up,

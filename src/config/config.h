@@ -44,6 +44,7 @@ enum config_on_all_down { ALL_DOWN_TRY, ALL_DOWN_REFUSE };
 
 struct config_limits {
 	uint32_t connections;
+	bool has_default_connections;	 /* `connections` then follows the descriptor limit */
 	uint32_t connections_per_source; /* 0: no limit */
 	uint32_t mirrored_connections;
 	uint64_t memory_bytes; /* 0: the default, see memory_limit_bytes() */
@@ -286,7 +287,8 @@ struct config_discovery {
 	const char *entrypoint;		    /* the listener that gets their routes */
 	const char *known;		    /* the discovered services at load time; "": none */
 	const struct config_docker *docker; /* the other settings: config/discovery.h */
-	bool is_unconfirmed;		    /* see config_withhold_discovered() */
+	const char *limit;   /* describes a limit that has kept services out, or is NULL */
+	bool is_unconfirmed; /* see config_withhold_discovered() */
 };
 
 struct config_text;

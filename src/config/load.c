@@ -46,6 +46,7 @@
 #include <sched.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -149,7 +150,8 @@ static const struct config_key log_keys[] = {
 /* --- limits --- */
 
 static const struct config_key limits_keys[] = {
-	CONFIG_KEY_NUMBER("connections", config_limits, connections, 1, CONNECTIONS_MAX),
+	CONFIG_KEY_NUMBER("connections", config_limits, connections, 1, CONNECTIONS_MAX,
+		.hides_default = true),
 	CONFIG_KEY_NUMBER("connections_per_source", config_limits, connections_per_source, 0,
 		CONNECTIONS_MAX, .can_be_off = true),
 	CONFIG_KEY_NUMBER("mirrored_connections", config_limits, mirrored_connections, 1, 1 << 20,
@@ -265,6 +267,8 @@ const struct config_key config_keys[] = {
 		.needs_brackets = true,
 		.read = config_read_backend, /* check.c decides whether it is required */
 		.max = CONFIG_BACKENDS_MAX,
+		.counted = "sites, paths and backends with their own `servers` or `files`; list "
+			   "several hosts in one site, or let sites share a `backend`",
 		.expected = CONFIG_BACKENDS_EXPECTED,
 		CONFIG_ELEMENTS(config, backends, n_backends)},
 	CONFIG_KEY_OWN("redis", config, redis, config_read_redis),
@@ -274,6 +278,7 @@ const struct config_key config_keys[] = {
 		.needs_brackets = true,
 		.read = config_read_listener,
 		.max = LISTENERS_MAX,
+		.counted = "listeners, which includes those that `sites` adds for ports 80 and 443",
 		.expected = CONFIG_LISTENERS_EXPECTED,
 		CONFIG_ELEMENTS(config, listeners, n_listeners)},
 	CONFIG_KEY_SHORT("sites"),
@@ -317,7 +322,7 @@ static struct config *config_new(struct arena *arena, const char *file)
 			.level = LOG_LEVEL_INFO,
 			.format = LOG_FORMAT_TEXT,
 			.access = "off"},
-		.limits = {.connections = 100000,
+		.limits = {.connections = CONFIG_DEFAULT_CONNECTIONS,
 			.mirrored_connections = 32768,
 			.graceful_stop_ms = 30000},
 		.status = {.socket = PATHS_SYSTEM_SOCKET, .socket_mode = 0660},
@@ -336,17 +341,16 @@ static const char *place_of(struct config_reader *r, const config_t *parsed, con
 	return arena_printf(r->arena, "%s:%u", at.file, at.line);
 }
 
-/* Lowers the default connection limit to fit the hard descriptor limit, which only root can raise. */
-static void fit_connections(struct config_limits *limits)
+/* Lowers the default connection limit to fit the hard descriptor limit, to which the daemon raises its own. */
+static void fit_connections(struct config_limits *limits, unsigned descriptors_each)
 {
 	struct rlimit files;
 	rlim_t fit;
 
-	if (getrlimit(RLIMIT_NOFILE, &files) < 0 || files.rlim_max < CONFIG_SPARE_DESCRIPTORS + 2)
+	if (getrlimit(RLIMIT_NOFILE, &files) < 0)
 		return;
-	fit = (files.rlim_max - CONFIG_SPARE_DESCRIPTORS) / 2;
-	if (fit < limits->connections)
-		limits->connections = (uint32_t)fit;
+	fit = (files.rlim_max - MIN(files.rlim_max, CONFIG_SPARE_DESCRIPTORS)) / descriptors_each;
+	limits->connections = (uint32_t)MIN(limits->connections, MAX(fit, CONFIG_FEW_CONNECTIONS));
 }
 
 /* Sets the defaults for an ordinary user. A file that sets `user` describes a system service, and
@@ -359,7 +363,7 @@ static void set_user_defaults(struct config *c, const config_t *parsed)
 		c->state_dir = paths_user_state_dir();
 	if (paths_user_socket() && !config_lookup(parsed, "status.socket")) {
 		c->status.socket = paths_user_socket();
-		fit_connections(&c->limits);
+		fit_connections(&c->limits, 2);
 	}
 }
 
@@ -368,6 +372,9 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 	const config_setting_t *root = config_root_setting(parsed);
 	struct config *c = r->config;
 
+	c->limits.has_default_connections = !config_lookup(parsed, "limits.connections");
+	/* An idle client needs one descriptor. Counting two would keep visitors out while half are free. */
+	fit_connections(&c->limits, 1);
 	config_refuse_masks(r, root);
 	config_expand_short_forms(r, config_root_setting(parsed));
 	config_declare_discovered(r, config_root_setting(parsed));

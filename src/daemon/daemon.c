@@ -139,14 +139,17 @@ static bool prepare_directories(struct daemon *d, const struct config *c)
 
 static void prepare_descriptors(const struct config *c, size_t have)
 {
-	size_t want = daemon_descriptors_needed(c);
+	size_t most = daemon_descriptors_for(c->limits.connections);
+	uint32_t n = daemon_connections_needed(c);
 
-	privilege_reserve_descriptors(have < want ? have : want);
-	if (have < want)
+	privilege_reserve_descriptors(have < most ? have : most);
+	if (have < daemon_descriptors_for(n))
 		log_warning("limits",
-			"%zu file descriptors are too few for limits.connections = %u, which needs "
+			"%zu file descriptors are too few for %slimits.connections = %u, which "
+			"needs "
 			"%zu: raise LimitNOFILE= or ulimit -n",
-			have, c->limits.connections, want);
+			have, c->limits.has_default_connections ? "even " : "", n,
+			daemon_descriptors_for(n));
 }
 
 static void ignore_broken_pipes(void)

@@ -19,9 +19,15 @@ int daemon_run(struct config *config, const struct daemon_call *call, char *cons
 	size_t n_warnings);
 
 /* A connection needs two descriptors. Splicing uses four more when they are available. */
-static inline size_t daemon_descriptors_needed(const struct config *c)
+static inline size_t daemon_descriptors_for(uint32_t connections)
 {
-	return (size_t)c->limits.connections * 2 + CONFIG_SPARE_DESCRIPTORS;
+	return (size_t)connections * 2 + CONFIG_SPARE_DESCRIPTORS;
+}
+
+/* Returns the number of connections for which a lack of descriptors is reported. */
+static inline uint32_t daemon_connections_needed(const struct config *c)
+{
+	return c->limits.has_default_connections ? CONFIG_FEW_CONNECTIONS : c->limits.connections;
 }
 
 #endif

@@ -1,6 +1,7 @@
 #include "daemon/nft.h"
 
 #include "base/textfile.h"
+#include "config/load.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -157,9 +158,13 @@ static void print_binds(
 
 void nft_print(const struct config *c, unsigned window_scale, FILE *out)
 {
+	/* The service may have more descriptors than the shell that runs this command. */
+	uint32_t clients = c->limits.has_default_connections ? CONFIG_DEFAULT_CONNECTIONS
+							     : c->limits.connections;
+
 	/* Each client also has a server connection, and conntrack keeps closed ones for two
 	 * minutes. */
-	fprintf(out, head, c->limits.connections, (uint64_t)c->limits.connections * 4);
+	fprintf(out, head, clients, (uint64_t)clients * 4);
 	fprintf(out, answers, window_scale);
 	print_binds(c, "listeners", 'd', "goto answer", out);
 	print_binds(c, "answered", 's', "goto amend", out);

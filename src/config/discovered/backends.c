@@ -165,6 +165,20 @@ bool config_backend_is_only_awaited(const struct config_backend *b)
 	       !b->is_unconfirmed;
 }
 
+bool discovered_has_room(struct adding *a, size_t n_backends)
+{
+	struct config *c = a->own.config;
+
+	if (n_backends < CONFIG_BACKENDS_MAX)
+		return true;
+	c->discovery.limit = arena_printf(c->arena,
+		"the file's sites and backends and the containers' services together reach the "
+		"limit "
+		"of %d backends, so further containers are not served",
+		CONFIG_BACKENDS_MAX);
+	return false;
+}
+
 void discovered_add_backends(struct adding *a)
 {
 	const config_setting_t *list = config_member(a->known, "backends");
@@ -173,7 +187,8 @@ void discovered_add_backends(struct adding *a)
 	struct config *c = a->own.config;
 
 	a->backends = copy_backends(c, length_of(list) + length_of(empty) + length_of(waits));
-	for (unsigned i = 0; i < length_of(list) && c->n_backends + 1 < CONFIG_BACKENDS_MAX; i++) {
+	for (unsigned i = 0; i < length_of(list) && discovered_has_room(a, c->n_backends + 1);
+		i++) {
 		const config_setting_t *s = config_setting_get_elem(list, i);
 
 		if (discovered_begin(a, s))

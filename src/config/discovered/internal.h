@@ -44,6 +44,8 @@ const char *discovered_end(struct adding *a, const config_setting_t *s);
 /* Removes the servers of the placeholders that config_declare_discovered() added. */
 void discovered_clear_placeholders(struct config *c);
 void discovered_add_backends(struct adding *a);
+/* Tests whether a backend may be added to n_backends others. If not, sets config_discovery.limit. */
+bool discovered_has_room(struct adding *a, size_t n_backends);
 /* Returns the index of a backend without servers. */
 int discovered_empty_backend(struct adding *a);
 /* Adds the routes of a->listener. */

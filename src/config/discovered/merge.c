@@ -18,7 +18,7 @@ static void add_middleware(struct adding *a)
 	for (unsigned i = 0; i < length_of(list); i++) {
 		const config_setting_t *s = config_setting_get_elem(list, i);
 
-		if (config_member(s, "forward_auth") && ++backends >= CONFIG_BACKENDS_MAX)
+		if (config_member(s, "forward_auth") && !discovered_has_room(a, ++backends))
 			continue;
 		if (discovered_begin(a, s))
 			config_add_named_middleware(&a->own, s);

@@ -288,6 +288,20 @@ static bool add_stream_route(struct adding *a, struct config_route *route)
 			   : hostmatch_add_any(l->match, index, &other)) == HOSTMATCH_ADDED;
 }
 
+static bool has_room(struct adding *a)
+{
+	struct config *c = a->own.config;
+
+	if (a->listener->n_routes < CONFIG_ROUTES_MAX)
+		return true;
+	c->discovery.limit = arena_printf(c->arena,
+		"the file's routes and the containers' routers together reach the limit of %d "
+		"routes "
+		"on listener %s, so further containers are not served",
+		CONFIG_ROUTES_MAX, a->listener->name);
+	return false;
+}
+
 void discovered_add_routes(struct adding *a)
 {
 	const config_setting_t *list =
@@ -302,7 +316,7 @@ void discovered_add_routes(struct adding *a)
 			mark_routed(a, &l->routes[i], true);
 	}
 	l->routes = a->routes;
-	for (unsigned i = 0; i < length_of(list) && l->n_routes < CONFIG_ROUTES_MAX; i++) {
+	for (unsigned i = 0; i < length_of(list) && has_room(a); i++) {
 		const config_setting_t *s = config_setting_get_elem(list, i);
 		struct config_route *route = &a->routes[l->n_routes];
 

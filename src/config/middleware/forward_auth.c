@@ -221,7 +221,7 @@ static void add_implied(struct config_reader *r, const config_setting_t *root)
 {
 	struct config *c = r->config;
 	struct config_backend *all;
-	size_t n = 0;
+	size_t n = 0, before = c->n_backends;
 
 	for (const struct config_middleware *m = c->middleware; m; m = m->next)
 		n += m->forward_auth.implied != NULL;
@@ -244,9 +244,11 @@ static void add_implied(struct config_reader *r, const config_setting_t *root)
 		all[c->n_backends++] = *auth->implied;
 	}
 	if (c->n_backends > CONFIG_BACKENDS_MAX)
-		config_error(r, config_setting_get_member(root, "listeners"),
-			"backends and forward auth services together exceed the limit of %d",
-			CONFIG_BACKENDS_MAX);
+		config_error(r,
+			config_member(root, config_member(root, "sites") ? "sites" : "listeners"),
+			"%zu forward_auth services and %zu sites, paths and backends with their "
+			"own `servers` or `files` together exceed the limit of %d",
+			c->n_backends - before, before, CONFIG_BACKENDS_MAX);
 }
 
 void config_middleware_add_backends(struct config_reader *r, const config_setting_t *root)

@@ -384,7 +384,7 @@ static void read_list(
 		return;
 	}
 	if (n > k->max) {
-		config_error_too_many(r, s, k->max);
+		config_error_too_many_of(r, s, k->max, k->counted);
 		return;
 	}
 	if (n < k->min) {

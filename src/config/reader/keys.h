@@ -62,6 +62,8 @@ struct config_key {
 	size_t offset;	     /* in the struct that is filled */
 	size_t size;	     /* of the member there; CONFIG_LIST: of one element */
 	size_t count_offset;
+	/* CONFIG_LIST to which short forms add elements: the words after "the limit of `max`" in an error. */
+	const char *counted;
 	/* CONFIG_LIST, optional. Builds a lookup structure, whose pointer goes to index_offset. */
 	const void *(*index)(struct arena *a, const void *elements, size_t n);
 	size_t index_offset;

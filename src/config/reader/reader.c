@@ -322,6 +322,29 @@ void config_error_too_many(struct config_reader *r, const config_setting_t *list
 		(unsigned long long)limit);
 }
 
+static bool has_short_form(struct config_reader *r, const config_setting_t *list)
+{
+	for (int i = 0; i < config_setting_length(list); i++)
+		if (config_note(r, config_setting_get_elem(list, (unsigned)i))->origin)
+			return true;
+	return false;
+}
+
+void config_error_too_many_of(
+	struct config_reader *r, const config_setting_t *list, uint64_t limit, const char *counted)
+{
+	const config_setting_t *first = config_setting_get_elem(list, (unsigned)limit);
+	char path[CONFIG_PATH_TEXT_SIZE];
+	struct config_place at;
+
+	if (!counted || !has_short_form(r, list))
+		return config_error_too_many(r, list, limit);
+	at = config_place_of(r, first);
+	at.order = 0;
+	config_errors_add(r->errors, CONFIG_ERROR, at, "%s: exceeds the limit of %llu %s",
+		config_path_text(first, path), (unsigned long long)limit, counted);
+}
+
 void config_error_missing_with(struct config_reader *r, const config_setting_t *group,
 	const char *key, const char *expected, const char *example)
 {

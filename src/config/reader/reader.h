@@ -127,6 +127,11 @@ void config_error_missing_with(struct config_reader *r, const config_setting_t *
 /* Reports a list that exceeds its limit. This error is printed first. */
 void config_error_too_many(struct config_reader *r, const config_setting_t *list, uint64_t limit);
 
+/* Does the same for a list to which short forms may have added elements. The message then names what the
+ * file has in place of the first element beyond the limit, and ends with `counted`, which may be NULL. */
+void config_error_too_many_of(
+	struct config_reader *r, const config_setting_t *list, uint64_t limit, const char *counted);
+
 /* Returns the name of an environment variable in the setting's value, or NULL. */
 const char *config_variable_in(const struct config_reader *r, const config_setting_t *s);
 

@@ -432,6 +432,8 @@ static const struct config_key listener_keys[] = {
 		.read = read_route,
 		.required = true,
 		.max = CONFIG_ROUTES_MAX,
+		.counted = "sites, entries of `paths` and routes on one listener; list several "
+			   "hosts in one site",
 		.expected = "a list of routes",
 		CONFIG_ELEMENTS(config_listener, routes, n_routes)},
 	CONFIG_KEY_SHORT("servers"),

@@ -139,6 +139,8 @@ static const struct config_key tls_keys[] = {
 		.read = config_read_certificate,
 		.min = 1,
 		.max = CERTIFICATES_MAX,
+		.counted = "entries of `certificates` in all sites and their listener; list the "
+			   "hosts that share a certificate in one site",
 		.expected = CONFIG_CERTIFICATES_EXPECTED,
 		CONFIG_ELEMENTS(tls_text, entries, n_entries)},
 	CONFIG_KEY_OWN("acme", tls_text, tls.acme, config_read_acme_use),

@@ -183,6 +183,7 @@ static void report(const struct subsystems *s, struct problems *list)
 {
 	const struct config *c = s->process->config;
 	const struct host_findings *h = &s->host->found;
+	size_t needed = daemon_descriptors_for(daemon_connections_needed(c));
 	struct rlimit files, locked;
 	const char *path;
 	json_t *error;
@@ -207,10 +208,10 @@ static void report(const struct subsystems *s, struct problems *list)
 	if (geteuid() == 0)
 		problems_add(list, &problem_running_as_root, NULL,
 			"runs as root: set `user` and restart");
-	if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < daemon_descriptors_needed(c))
+	if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < needed)
 		problems_add(list, &problem_descriptors_low, NULL,
 			"%llu of %zu needed file descriptors: raise LimitNOFILE= or ulimit -n",
-			(unsigned long long)files.rlim_cur, daemon_descriptors_needed(c));
+			(unsigned long long)files.rlim_cur, needed);
 	if (code_lock_is_partial() && getrlimit(RLIMIT_MEMLOCK, &locked) == 0)
 		problems_add(list, &problem_memory_lock_limit, NULL,
 			"the memory lock limit of %llu KiB leaves code unlocked, so stalled "

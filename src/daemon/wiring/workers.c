@@ -25,7 +25,7 @@ static void free_workers(struct subsystems *s)
 }
 
 PROBLEM_KIND(accept_paused, PROBLEM_CRITICAL, "The connection or file descriptor limit is reached.",
-	"Raise the limit that `show usage` shows as full.", .affects = "*");
+	"Raise the limit that the problem names.", .affects = "*");
 PROBLEM_KIND(worker_stalled, PROBLEM_CRITICAL, "A worker thread has made no progress for 4 s.",
 	"Restart aegislb.", .affects = "*");
 PROBLEM_KIND(stopping, PROBLEM_WARNING, "The node is stopping.", "Wait until it has stopped.");
@@ -35,8 +35,8 @@ PROBLEM_KIND(
 static void report_workers(const struct subsystems *s, struct problems *list)
 {
 	if (s->workers->paused > 0)
-		problems_add(list, &problem_accept_paused, NULL,
-			"accepting paused: the connection or file descriptor limit is reached");
+		problems_add(list, &problem_accept_paused, NULL, "accepting paused: %s",
+			s->workers->why_paused);
 	for (size_t i = 0; i < s->workers->count; i++)
 		if (s->workers->handles[i].watchdog.stuck)
 			problems_add(list, &problem_worker_stalled, NULL,

@@ -124,7 +124,7 @@ def test_service_user_keeps_the_system_defaults(host):
     host.mkdir("/var/lib/aegislb")
     host.start()
     host.ctl("ban", "192.0.2.1")
-    assert "Maxconn: 100000" in host.ctl("show", "info")
+    assert "Maxconn: 3840" in host.ctl("show", "info")
     assert host.path("/run/aegislb/aegislb.sock").is_socket() and host.path("/var/lib/aegislb/state.json").exists()
     assert not list(host.path(HOME).iterdir())
 

@@ -1,10 +1,13 @@
 #include "control/core/workers/workers.h"
 
+#include "config/load.h"
 #include "control/core/event_log.h"
 #include "log/log.h"
 #include "textbuf/textbuf.h"
 
+#include <errno.h>
 #include <sodium.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -144,6 +147,28 @@ uint64_t workers_last_session_s(const struct workers *workers, uint32_t server_i
 	return last;
 }
 
+static void describe_pause(struct workers *workers, int error)
+{
+	const struct config_limits *limits = &workers->process->config->limits;
+	char *why = workers->why_paused;
+	size_t size = sizeof(workers->why_paused);
+
+	if (error)
+		snprintf(why, size, "%s; %s", strerror(error),
+			error == EMFILE	  ? "raise LimitNOFILE= or ulimit -n"
+			: error == ENFILE ? "raise fs.file-max"
+					  : "the kernel is short of memory");
+	else if (limits->has_default_connections &&
+		 limits->connections < CONFIG_DEFAULT_CONNECTIONS)
+		snprintf(why, size,
+			"the file descriptor limit allows only %u connections; raise LimitNOFILE= "
+			"or "
+			"ulimit -n, and restart",
+			limits->connections);
+	else
+		snprintf(why, size, "limits.connections = %u reached", limits->connections);
+}
+
 void workers_on_pause(struct workers *workers, const struct worker_event *r)
 {
 	bool pausing = r->kind == WORKER_EVENT_PAUSED;
@@ -155,18 +180,10 @@ void workers_on_pause(struct workers *workers, const struct worker_event *r)
 	}
 	if (workers->paused++ > 0)
 		return;
-	event_log_add(workers->events, "accepting paused: %s",
-		r->error ? strerror(r->error) : "limits.connections reached");
-	if (r->error)
-		log_warning("limits",
-			"accepting paused: %s; open connections continue; raise the limit "
-			"(LimitNOFILE=, ulimit -n) or lower limits.connections",
-			strerror(r->error));
-	else
-		log_warning("limits",
-			"accepting paused: limits.connections = %u reached; open connections "
-			"continue",
-			workers->process->config->limits.connections);
+	describe_pause(workers, r->error);
+	event_log_add(workers->events, "accepting paused: %s", workers->why_paused);
+	log_warning(
+		"limits", "accepting paused: %s; open connections continue", workers->why_paused);
 }
 
 /* fail2ban parses this line. The source must precede the escaped client input. */

@@ -26,6 +26,7 @@ struct workers {
 	 * a slot's earlier owners (modulo 2^64). */
 	struct counters *inherited;
 	unsigned paused;	   /* workers that are not accepting connections */
+	char why_paused[128];	   /* the cause for the first of them */
 	struct mono overload_ends; /* see memory.h */
 	uint64_t overload_mib;	   /* the limit that last cost a client */
 	char *redis_error;	   /* the last one logged; NULL while Redis is reachable */

@@ -99,12 +99,25 @@ static bool is_same(
 	       strcmp(traefik_join(a, x->chain, ","), traefik_join(a, y->chain, ",")) == 0;
 }
 
+static bool has_room(struct scan *r, const struct container *c)
+{
+	if (r->n_definitions < SCAN_OBJECTS_MAX)
+		return true;
+	scan_note(r, c,
+		"all containers together define more than %d middlewares; routers that need a "
+		"further "
+		"one are closed",
+		SCAN_OBJECTS_MAX);
+	scan_mark_limit(r, c);
+	return false;
+}
+
 static void read_protocol(struct scan *r, const struct container *c, bool is_tcp)
 {
 	const char *prefix = is_tcp ? "tcp.middlewares" : "http.middlewares";
 	struct traefik_list names = scan_names(r, c, prefix);
 
-	for (size_t i = 0; i < names.n && r->n_definitions < SCAN_OBJECTS_MAX; i++) {
+	for (size_t i = 0; i < names.n && has_room(r, c); i++) {
 		struct definition d = {.container = c, .name = names.items[i], .is_tcp = is_tcp};
 		struct traefik_context context = {.backend_of = backend_of,
 			.backend_for_url = backend_for_url,

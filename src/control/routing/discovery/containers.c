@@ -192,6 +192,27 @@ static void add_if_enabled(struct scan *r, struct container c)
 	r->all[r->out->n++] = c;
 }
 
+static void add_listed(struct scan *r)
+{
+	const struct container *first = NULL;
+	size_t n_skipped = 0;
+
+	for (const struct container *c = r->listed; c < r->listed + r->n_listed; c++) {
+		if (r->n < CONTAINERS_MAX || !container_is_ready(c) ||
+			!scan_is_enabled(c, &r->out->settings))
+			add_if_enabled(r, *c);
+		else if (n_skipped++ == 0)
+			first = c;
+	}
+	if (!first)
+		return;
+	scan_note(r, first,
+		"%zu running containers are enabled, but the limit is %d; this one and those after "
+		"it in the alphabet are not served",
+		CONTAINERS_MAX + n_skipped, CONTAINERS_MAX);
+	scan_mark_limit(r, first);
+}
+
 /* Identifies a Compose service, or else the container. An image that Compose has built passes the first two
  * labels on to unrelated containers. */
 static struct span lineage_of(struct scan *r, const struct container *c)
@@ -261,16 +282,11 @@ static void collect(struct scan *r, const json_t *list)
 	}
 	qsort(r->listed, r->n_listed, sizeof(*r->listed), by_name);
 	r->all = out->all = arena_array(r->arena, r->n_listed, sizeof(*r->all));
-	for (size_t i = 0; i < r->n_listed && r->n < CONTAINERS_MAX; i++)
-		add_if_enabled(r, r->listed[i]);
+	add_listed(r);
 	mark_outdated(r);
 	qsort(out->all, out->n, sizeof(*out->all), by_use);
 	for (size_t i = 0; i < out->n; i++)
 		config_index_add(&out->by_id, 0, span_str(out->all[i].id), i);
-	if (r->n == CONTAINERS_MAX)
-		scan_note(r, &r->all[0],
-			"and %d other containers are enabled; any more are skipped",
-			CONTAINERS_MAX - 1);
 }
 
 static int by_backend(const void *a, const void *b)

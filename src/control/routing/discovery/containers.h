@@ -77,6 +77,7 @@ struct containers {
 	size_t n_waits;
 	/* One line for each skipped item, and the name of its container. A last line may count the rest. */
 	struct traefik_list notes, noted_containers;
+	const char *limit; /* the first note about a limit for all containers together, or NULL */
 	struct containers_hint *hints; /* see hints.h */
 	json_t *saved;		       /* see removed.h */
 	json_t *empty_backends; /* the set of those that containers have left without a server */

@@ -227,8 +227,11 @@ static bool reserve_server(struct scan *r, const struct container *c, size_t siz
 {
 	if (r->out->n_servers < CONTAINER_SERVERS_MAX && scan_reserve(r, size))
 		return true;
-	scan_note(r, c, "more than %d servers or 4 MiB of settings; this one is skipped",
+	scan_note(r, c,
+		"all containers together have more than %d services or 4 MiB of settings; this "
+		"service is not served",
 		CONTAINER_SERVERS_MAX);
+	scan_mark_limit(r, c);
 	return false;
 }
 

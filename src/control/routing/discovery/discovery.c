@@ -211,7 +211,8 @@ static void read_list(void *arg)
 	char host[ADDR_TEXT_MAX];
 
 	textbuf_release(&l->text);
-	l->why = "GET /containers/json: the response is not a list of containers, or is too long";
+	l->why = "GET /containers/json: the response is not a list of containers, or is too long "
+		 "(at most 16384 containers, with a million labels and other values)";
 	if (list)
 		removed_append(list, l->saved, mono_now());
 	if (list && !inspect_containers(

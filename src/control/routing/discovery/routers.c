@@ -402,8 +402,11 @@ static void read_protocol(
 				"Host(`example.com`)");
 	}
 	if (routers->n + names.n > SCAN_OBJECTS_MAX) {
-		scan_note(
-			r, c, "more than %d routers; this container is skipped", SCAN_OBJECTS_MAX);
+		scan_note(r, c,
+			"all containers together have more than %d routers; this container is not "
+			"served",
+			SCAN_OBJECTS_MAX);
+		scan_mark_limit(r, c);
 		return;
 	}
 	for (size_t i = 0; i < names.n && !is_exceeded(r, &routers->used); i++) {
@@ -649,9 +652,12 @@ static bool add_route(struct scan *r, const struct router *router, struct contai
 										 : 0) +
 				   strlen(route.why ? route.why : route.then))) {
 		scan_note(r, router->container,
-			"more than %d routes or 4 MiB of settings; router %s and all later ones "
-			"are skipped",
+			"all containers together have more than %d routes (one for each host, path "
+			"and entry point of a router) or 4 MiB of settings; router %s and all "
+			"later "
+			"ones are not served",
 			ROUTES_MAX, router->name);
+		scan_mark_limit(r, router->container);
 		return false;
 	}
 	out->routes[out->n_routes++] = route;

@@ -31,6 +31,12 @@ void scan_note(struct scan *r, const struct container *c, const char *fmt, ...)
 	traefik_append(out->arena, &out->notes, r->last_note);
 }
 
+void scan_mark_limit(struct scan *r, const struct container *c)
+{
+	if (!r->out->limit && container_is_ready(c))
+		r->out->limit = r->last_note;
+}
+
 void scan_note_label(struct scan *r, const struct container *c, const char *name, struct span found,
 	const char *expected)
 {

@@ -43,6 +43,10 @@ struct scan {
 void scan_note(struct scan *r, const struct container *c, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 
+/* Makes the last note the text of the problem discovery_limit, if it is the first such note about a ready
+ * container. */
+void scan_mark_limit(struct scan *r, const struct container *c);
+
 /* Records a rejected value. `found` is escaped; `name` must be safe to print. */
 void scan_note_label(struct scan *r, const struct container *c, const char *name, struct span found,
 	const char *expected);

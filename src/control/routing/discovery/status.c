@@ -152,6 +152,22 @@ static bool runs_no_engine(const struct discovery *d)
 	       !d->config->discovery.is_unconfirmed;
 }
 
+PROBLEM_KIND(discovery_limit, PROBLEM_WARNING,
+	"Some containers are not served, because together they exceed a "
+	"[limit](limits.md#docker-discovery).",
+	"Remove unused containers, or move some to another node.", .affects_containers = true);
+
+static void report_limit(const struct discovery *d, struct problems *list)
+{
+	const char *limit = d->config->discovery.limit;
+
+	if (d->table.known && d->table.known->limit)
+		limit = d->table.known->limit;
+	if (limit)
+		problems_add(list, &problem_discovery_limit, NULL,
+			"%s; remove unused containers, or move some to another node", limit);
+}
+
 void discovery_report_problems(
 	const struct discovery *d, const struct servers *servers, struct problems *list)
 {
@@ -196,10 +212,11 @@ void discovery_report_problems(
 			"the health and network mode of Podman's containers are unknown; allow GET "
 			"/containers/ID/json in the socket proxy, which shows the containers' "
 			"environment to all clients of that proxy");
+	report_limit(d, list);
 	if (d->table.known) {
 		outages_report(d->table.known, servers, mono_now(), list);
 		hints_report(d->table.known, d->config, servers, list);
-		if (!discovery_needs_reload(d))
+		if (!discovery_needs_reload(d) && !d->config->discovery.limit)
 			hints_report_refused(d->table.known, d->config, list);
 	}
 	show_closed(d->config, list);

@@ -53,6 +53,43 @@ Test(config_limits, too_many_backends_are_one_error_that_warnings_do_not_hide)
 	config_report_release(&report);
 }
 
+Test(config_limits, a_limit_names_the_site_that_exceeds_it)
+{
+	static const struct {
+		int n;
+		const char *keys, *error;
+	} rows[] = {
+		{5000, "servers = \"10.0.0.1:80\";",
+			"t.conf:4098: sites[4096]: exceeds the limit of 4096 sites, paths and "
+			"backends"},
+		{5000, "files = \".\";",
+			"t.conf:4098: sites[4096]: exceeds the limit of 4096 sites"},
+		{9000,
+			"respond = { status = 200; }; paths = ({ path = \"/a\"; }, { path = "
+			"\"/b\"; }, { path = \"/c\"; });",
+			"exceeds the limit of 32767 sites, entries of `paths` and routes on one "
+			"listener"},
+		{10001, "respond = { status = 200; }; certificates = \"c.pem\";",
+			"t.conf:10002: sites[10000].certificates: exceeds the limit of 10000 "
+			"entries of `certificates`"},
+	};
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		struct config_report report;
+		FILE *f = fopen("t.conf", "w");
+
+		cr_assert(f);
+		fputs("sites = (\n", f);
+		for (int k = 0; k < rows[i].n; k++)
+			fprintf(f, "{ host = \"h%d.test\"; %s },\n", k, rows[i].keys);
+		fputs(");\n", f);
+		fclose(f);
+		cr_assert_null(config_load("t.conf", &report));
+		cr_expect(strstr(report.errors[0], rows[i].error), "%s", report.errors[0]);
+		config_report_release(&report);
+	}
+}
+
 Test(config_limits, any_failed_allocation_refuses_the_configuration)
 {
 	static const char discovered[] = "entrypoint = \"l\"; routes = ({ host = [\"a.org\"]; "

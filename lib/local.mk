@@ -13,3 +13,12 @@ lib/keydoc.gen.c: doc/configuration.md lib/keydoc/entries.awk
 	@$(MKDIR_P) lib
 	$(AM_V_GEN)LC_ALL=C $(AWK) -f $(srcdir)/lib/keydoc/entries.awk $(srcdir)/doc/configuration.md >$@.tmp
 	@mv $@.tmp $@
+
+# So are the marks of secret keys, which both the daemon and aegisctl need.
+nodist_lib_libkeydoc_a_SOURCES += lib/secret_keys.gen.c
+EXTRA_DIST += lib/keydoc/secret_keys.awk
+CLEANFILES += lib/secret_keys.gen.c lib/secret_keys.gen.c.tmp
+lib/secret_keys.gen.c: lib/keydoc/secret_keys.awk $(config_sources)
+	@$(MKDIR_P) lib
+	$(AM_V_GEN)(cd $(srcdir) && LC_ALL=C $(AWK) -f lib/keydoc/secret_keys.awk $(config_sources)) >$@.tmp
+	@mv $@.tmp $@

@@ -123,16 +123,22 @@ void config_add_defaults(struct config_reader *r, const config_setting_t *group,
 
 /* --- secrets --- */
 
-/* Tests whether a setting is the value of one of the keys, which are between spaces. */
-static bool is_under(struct config_reader *r, const config_setting_t *s, const char *keys)
+/* Returns the setting itself, or for an element the list around it. Returns NULL for the root. */
+static const config_setting_t *named(const config_setting_t *s)
 {
-	const char *name;
-
 	while (s && !config_setting_name(s))
 		s = config_setting_parent(s);
-	name = s ? config_setting_name(s) : NULL;
-	/* Every load asks this of every string, so the first search avoids the allocation. */
-	return name && strstr(keys, name) && strstr(keys, arena_printf(r->scratch, " %s ", name));
+	return s;
+}
+
+/* Tests whether the key of a setting has one of the SECRET_ flags. */
+static bool is_marked(const config_setting_t *s, unsigned flags)
+{
+	const config_setting_t *key = named(s);
+	const config_setting_t *group = key ? named(config_setting_parent(key)) : NULL;
+
+	return key && (flags & secret_key_flags(span_str(config_setting_name(key)),
+				       span_str(group ? config_setting_name(group) : ""))) != 0;
 }
 
 static bool has_scheme(const char *text, const char *scheme)
@@ -140,42 +146,21 @@ static bool has_scheme(const char *text, const char *scheme)
 	return strncasecmp(text, scheme, strlen(scheme)) == 0 && text[strlen(scheme)];
 }
 
-static bool is_named_value(struct config_reader *r, const config_setting_t *s)
-{
-	return is_under(r, s, " value template prefix regex replacement ");
-}
-
-static bool is_check_data(struct config_reader *r, const config_setting_t *s)
-{
-	return is_under(r, s, " send send_hex ") ||
-	       (is_under(r, s, " body ") && is_under(r, config_setting_parent(s), " health "));
-}
-
-static bool is_command(struct config_reader *r, const config_setting_t *s)
-{
-	return is_under(r, s, " command notify_command track ");
-}
-
-static bool is_url(struct config_reader *r, const config_setting_t *s)
-{
-	return is_under(r, s, " url api_url directory ");
-}
-
 /* Tests whether a free-form string may hold a credential. */
-static bool is_secret(struct config_reader *r, const config_setting_t *s, const char *text)
+static bool is_secret(const config_setting_t *s, const char *text)
 {
 	const config_setting_t *group = s;
 	const char *name;
 
 	while (!config_setting_is_group(group))
 		group = config_setting_parent(group);
-	if (is_named_value(r, s) && !is_under(r, group, " targets ") &&
+	if (is_marked(s, SECRET_NAMED) && !is_marked(s, SECRET_NOT_BY_NAME) &&
 		config_setting_lookup_string(group, "name", &name))
 		return redact_is_secret_name(span_str(name)) || has_scheme(text, "Bearer ") ||
 		       has_scheme(text, "Basic ");
-	if (is_check_data(r, s))
+	if (is_marked(s, SECRET_BY_CONTENT))
 		return redact_is_secret_name(span_str(text));
-	return is_under(r, s, " password ");
+	return is_marked(s, SECRET_ALWAYS);
 }
 
 static bool is_source_of(const struct config_expansion *e, const config_setting_t *s)
@@ -219,13 +204,13 @@ static const char *masked(struct config_reader *r, const config_setting_t *s, co
 
 	if (variable && strcmp(variable->value, text) == 0)
 		return text;
-	if (is_secret(r, s, text))
-		return is_under(r, s, " regex ")      ? MASKED_REGEX
-		       : is_under(r, s, " send_hex ") ? MASKED_HEX
-						      : REDACTED;
-	if (is_under(r, s, " entries "))
+	if (is_secret(s, text))
+		return is_marked(s, SECRET_IS_REGEX) ? MASKED_REGEX
+		       : is_marked(s, SECRET_IS_HEX) ? MASKED_HEX
+						     : REDACTED;
+	if (is_marked(s, SECRET_HASH))
 		return arena_printf(r->scratch, "%.*s:" MASKED_HASH, (int)strcspn(text, ":"), text);
-	return is_command(r, s) ? masked_command(r, text) : text;
+	return is_marked(s, SECRET_ARGUMENTS) ? masked_command(r, text) : text;
 }
 
 /* Marks the credentials of the URL whose authority is at `host`. A password may contain a slash.
@@ -263,11 +248,11 @@ static const bool *hidden_bytes(
 	struct config_reader *r, const config_setting_t *s, const char *text)
 {
 	bool *hidden = arena_alloc(r->scratch, strlen(text) + 1);
-	size_t token_min = is_url(r, s) ? TOKEN_MIN : SIZE_MAX;
+	size_t token_min = is_marked(s, SECRET_URL_TOKENS) ? TOKEN_MIN : SIZE_MAX;
 
-	if (is_under(r, s, " regex host_regex origin_regex path_regex strip_prefix_regex "))
+	if (is_marked(s, SECRET_IS_REGEX))
 		return hidden;
-	if (token_min == TOKEN_MIN && is_under(r, config_setting_parent(s), " targets "))
+	if (is_marked(s, SECRET_URL_PATH))
 		token_min = 0; /* any part of a webhook's path can be its secret */
 	for (const char *p = text; (p = strstr(p, "://")) != NULL; p++)
 		hide_url(p + 3, token_min, hidden + (p + 3 - text));
@@ -282,7 +267,7 @@ const bool *config_secret_bytes(struct config_reader *r, const config_setting_t 
 
 	if (strstr(text, "://"))
 		return hidden_bytes(r, s, text);
-	if (is_secret(r, s, text))
+	if (is_secret(s, text))
 		return memset(arena_alloc(r->scratch, strlen(text) + 1), true, strlen(text));
 	return strchr(text, '?') ? hidden_bytes(r, s, text) : NULL;
 }
@@ -299,7 +284,8 @@ static bool has_masked_part(struct config_reader *r, const config_setting_t *s, 
 		size_t at = (size_t)(p - text);
 		bool is_whole = !(at > 0 && hidden[at - 1]) && !hidden[at + strlen(REDACTED)];
 
-		if (hidden[at] ? is_whole || config_variable_in(r, s) : is_url(r, s))
+		if (hidden[at] ? is_whole || config_variable_in(r, s)
+			       : is_marked(s, SECRET_URL_TOKENS))
 			return true;
 	}
 	return false;
@@ -308,16 +294,16 @@ static bool has_masked_part(struct config_reader *r, const config_setting_t *s, 
 static bool is_masked(struct config_reader *r, const config_setting_t *s, const char *text)
 {
 	if (strcmp(text, MASKED_REGEX) == 0)
-		return is_under(r, s, " regex ");
+		return is_marked(s, SECRET_IS_REGEX) && is_marked(s, SECRET_NAMED);
 	if (strcmp(text, MASKED_HEX) == 0)
-		return is_under(r, s, " send_hex ");
+		return is_marked(s, SECRET_IS_HEX);
 	if (strstr(text, ":" MASKED_HASH))
-		return is_under(r, s, " entries ");
+		return is_marked(s, SECRET_HASH);
 	if (strcmp(text, REDACTED) == 0)
-		return is_named_value(r, s) || is_check_data(r, s) || is_under(r, s, " password ");
+		return is_marked(s, SECRET_NAMED | SECRET_BY_CONTENT | SECRET_ALWAYS);
 	if (!strstr(text, REDACTED))
 		return false;
-	return (is_command(r, s) && strcmp(masked_command(r, text), text) == 0) ||
+	return (is_marked(s, SECRET_ARGUMENTS) && strcmp(masked_command(r, text), text) == 0) ||
 	       has_masked_part(r, s, text);
 }
 

@@ -113,7 +113,7 @@ static void read_entries(struct config_reader *r, const config_setting_t *s, voi
 static const struct config_key auth_keys[] = {
 	CONFIG_KEY_OWN("realm", config_auth, realm, read_realm, .print = config_show_string),
 	{.name = "users", .type = CONFIG_OWN, .read = config_read_auth_users},
-	{.name = "entries", .type = CONFIG_OWN, .read = read_entries},
+	{.name = "entries", .type = CONFIG_OWN, .read = read_entries, .secret = SECRET_HASH},
 	CONFIG_KEY_OWN("user_header", config_auth, user_header, config_read_editable_header),
 	CONFIG_KEY("forward", CONFIG_FLAG, config_auth, forward),
 	{0},

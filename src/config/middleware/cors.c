@@ -53,7 +53,8 @@ static void read_names(struct config_reader *r, const config_setting_t *s, void 
 
 static const struct config_key cors_keys[] = {
 	MIDDLEWARE_KEY_STRINGS("origins", config_cors, origins, read_origin),
-	CONFIG_KEY_OWN("origin_regex", config_cors, origin_regex, read_origin_regex),
+	CONFIG_KEY_OWN("origin_regex", config_cors, origin_regex, read_origin_regex,
+		.secret = SECRET_IS_REGEX),
 	CONFIG_KEY_OWN("methods", config_cors, methods, read_names),
 	CONFIG_KEY_OWN("headers", config_cors, headers, read_names),
 	CONFIG_KEY_OWN("expose_headers", config_cors, expose, read_names),

@@ -71,9 +71,11 @@ static void read_host(struct config_reader *r, const config_setting_t *s, void *
 
 static const struct config_key rewrite_keys[] = {
 	MIDDLEWARE_KEY_STRINGS("strip_prefix", config_rewrite, strip_prefixes, read_path),
-	CONFIG_KEY_OWN("strip_prefix_regex", config_rewrite, strip_regex, read_prefix_pattern),
+	CONFIG_KEY_OWN("strip_prefix_regex", config_rewrite, strip_regex, read_prefix_pattern,
+		.secret = SECRET_IS_REGEX),
 	CONFIG_KEY_OWN("path", config_rewrite, path, read_path),
-	CONFIG_KEY_OWN("regex", config_rewrite, substitution.pattern, config_read_pattern),
+	CONFIG_KEY_OWN("regex", config_rewrite, substitution.pattern, config_read_pattern,
+		.secret = SECRET_IS_REGEX),
 	CONFIG_KEY_OWN(
 		"replacement", config_rewrite, substitution.replacement, read_path_replacement),
 	CONFIG_KEY_OWN("add_prefix", config_rewrite, add_prefix, read_path),
@@ -148,7 +150,8 @@ static void read_url_replacement(struct config_reader *r, const config_setting_t
 }
 
 static const struct config_key redirect_keys[] = {
-	CONFIG_KEY_OWN("regex", config_redirect_regex, substitution.pattern, config_read_pattern),
+	CONFIG_KEY_OWN("regex", config_redirect_regex, substitution.pattern, config_read_pattern,
+		.secret = SECRET_IS_REGEX),
 	CONFIG_KEY_OWN("replacement", config_redirect_regex, substitution.replacement,
 		read_url_replacement),
 	CONFIG_KEY_OWN("status", config_redirect_regex, status, config_read_redirect_status),

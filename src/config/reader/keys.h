@@ -4,6 +4,7 @@
 #define CONFIG_READER_KEYS_H
 
 #include "config/reader/reader.h"
+#include "keydoc/secret_keys.h"
 
 #include <libconfig.h>
 #include <linux/limits.h>
@@ -53,6 +54,10 @@ struct config_key {
 	const char *name;
 	enum config_type type;
 	enum config_applied_by applied_by;
+	/* The SECRET_ flags say when the value is masked. They apply to every key of this name, or with
+	 * secret_in only to those in a group with that key. Only the build reads these two members. */
+	unsigned secret;
+	const char *secret_in;
 	bool required;
 	bool file_only;	     /* discovered services cannot set the key */
 	bool needs_brackets; /* CONFIG_LIST: a single value does not count as a list of one */

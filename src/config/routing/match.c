@@ -107,11 +107,11 @@ static void read_path_regex(struct config_reader *r, const config_setting_t *s, 
 }
 
 /* A table row for one value or a list of them, which become the children of `member`. */
-#define LIST_KEY(key, struct_type, member, by, text)                                               \
+#define LIST_KEY(key, struct_type, member, by, text, ...)                                          \
 	{                                                                                          \
 		.name = (key), .type = CONFIG_LIST, .read = (by), .min = 1, .max = VALUES_MAX,     \
 		.expected = (text),                                                                \
-		CONFIG_ELEMENTS(struct_type, member.children, member.n_children)                   \
+		CONFIG_ELEMENTS(struct_type, member.children, member.n_children), __VA_ARGS__      \
 	}
 
 /* --- headers, cookies and query parameters --- */
@@ -147,9 +147,10 @@ static void read_value_regex(struct config_reader *r, const config_setting_t *s,
 static const struct config_key field_keys[] = {
 	CONFIG_KEY("name", CONFIG_OWN, field, name, .read = read_name, .required = true,
 		.expected = "the name of the header, cookie or query parameter"),
-	LIST_KEY("value", field, tests, read_value, "a string"),
-	LIST_KEY("prefix", field, tests, read_value_prefix, "a string"),
-	LIST_KEY("regex", field, tests, read_value_regex, REGEX_EXPECTED),
+	LIST_KEY("value", field, tests, read_value, "a string", .secret = SECRET_NAMED_VALUE),
+	LIST_KEY("prefix", field, tests, read_value_prefix, "a string", .secret = SECRET_BY_NAME),
+	LIST_KEY("regex", field, tests, read_value_regex, REGEX_EXPECTED,
+		.secret = SECRET_BY_NAME | SECRET_IS_REGEX),
 	{0},
 };
 
@@ -279,8 +280,10 @@ static const struct config_key match_keys[] = {
 	LIST_KEY("path", group, lists[PATH], read_path, PATH_EXPECTED),
 	LIST_KEY("path_exact", group, lists[PATH_EXACT], read_path_exact, PATH_EXPECTED),
 	LIST_KEY("path_prefix", group, lists[PATH_PREFIX], read_path_prefix, PATH_EXPECTED),
-	LIST_KEY("host_regex", group, lists[HOST_REGEX], read_host_regex, REGEX_EXPECTED),
-	LIST_KEY("path_regex", group, lists[PATH_REGEX], read_path_regex, REGEX_EXPECTED),
+	LIST_KEY("host_regex", group, lists[HOST_REGEX], read_host_regex, REGEX_EXPECTED,
+		.secret = SECRET_IS_REGEX),
+	LIST_KEY("path_regex", group, lists[PATH_REGEX], read_path_regex, REGEX_EXPECTED,
+		.secret = SECRET_IS_REGEX),
 	LIST_KEY("header", group, lists[HEADER], read_header, FIELD_EXPECTED),
 	LIST_KEY("cookie", group, lists[COOKIE], read_cookie, FIELD_EXPECTED),
 	LIST_KEY("query", group, lists[QUERY], read_query, FIELD_EXPECTED),

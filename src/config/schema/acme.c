@@ -255,7 +255,8 @@ static const struct config_key dns_keys[] = {
 	CONFIG_KEY("provider", CONFIG_CHOICE, config_acme_dns, provider, .words = provider_words,
 		.required = true, .expected = "\"cloudflare\" or \"exec\""),
 	CONFIG_KEY_OWN("token_file", config_acme_dns, token_file, read_secret_file),
-	CONFIG_KEY_TEXT("api_url", config_acme_dns, api_url, URL_MAX, is_api_url, "a URL"),
+	CONFIG_KEY_TEXT("api_url", config_acme_dns, api_url, URL_MAX, is_api_url, "a URL",
+		.secret = SECRET_URL_TOKENS),
 	CONFIG_KEY_OWN("program", config_acme_dns, program, read_program),
 	{.name = "nameservers",
 		.type = CONFIG_LIST,
@@ -282,8 +283,8 @@ static const struct config_key eab_keys[] = {
 static const struct config_key acme_keys[] = {
 	CONFIG_KEY_TEXT("email", config_acme, email, WORD_MAX, is_email, "one address"),
 	CONFIG_KEY("agree_tos", CONFIG_FLAG, config_acme, agree_tos, .expected = TOS_EXPECTED),
-	CONFIG_KEY_OWN(
-		"directory", config_acme, directory, read_directory, .print = config_show_string),
+	CONFIG_KEY_OWN("directory", config_acme, directory, read_directory,
+		.print = config_show_string, .secret = SECRET_URL_TOKENS),
 	CONFIG_KEY_OWN("ca", config_acme, ca, read_file),
 	CONFIG_KEY_CHOICE("challenge", config_acme, challenge, challenge_words),
 	CONFIG_KEY_GROUP("dns", config_acme, dns, dns_keys),

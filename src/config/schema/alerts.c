@@ -222,7 +222,8 @@ static const struct config_key target_keys[] = {
 		.expected = "\"webhook\", \"discord\", \"telegram\" or \"whatsapp\""),
 	CONFIG_KEY("name", CONFIG_NAME, config_alert_target, name),
 	CONFIG_KEY_CHOICE("min_severity", config_alert_target, min_severity, severities),
-	CONFIG_KEY_OWN("url", config_alert_target, url, read_url),
+	CONFIG_KEY_OWN("url", config_alert_target, url, read_url,
+		.secret = SECRET_URL_TOKENS | SECRET_URL_PATH, .secret_in = "targets"),
 	CONFIG_KEY_PATH("url_file", config_alert_target, url_file, SECRET_EXPECTED),
 	CONFIG_KEY_PATH("token_file", config_alert_target, token_file, SECRET_EXPECTED),
 	CONFIG_KEY_PATH("ca", config_alert_target, ca, CA_EXPECTED),
@@ -230,7 +231,8 @@ static const struct config_key target_keys[] = {
 	CONFIG_KEY_OWN(
 		"phone_number_id", config_alert_target, phone_number_id, read_phone_number_id),
 	CONFIG_KEY_OWN("to", config_alert_target, to, read_recipient),
-	CONFIG_KEY_OWN("template", config_alert_target, template_name, read_word),
+	CONFIG_KEY_OWN("template", config_alert_target, template_name, read_word,
+		.secret = SECRET_NOT_BY_NAME, .secret_in = "targets"),
 	CONFIG_KEY_OWN("language", config_alert_target, language, read_word),
 	{0},
 };

@@ -307,10 +307,11 @@ const struct config_key config_cluster_keys[] = {
 		.read = config_read_track,
 		.max = CONFIG_TRACKS_MAX,
 		.expected = "a list of commands",
-		CONFIG_ELEMENTS(config_cluster, tracks, n_tracks)},
+		CONFIG_ELEMENTS(config_cluster, tracks, n_tracks),
+		.secret = SECRET_ARGUMENTS},
 	CONFIG_KEY_CHOICE("node_names", config_cluster, node_names, node_names_words),
-	CONFIG_KEY_OWN(
-		"notify_command", config_cluster, notify_command, config_read_notify_command),
+	CONFIG_KEY_OWN("notify_command", config_cluster, notify_command, config_read_notify_command,
+		.secret = SECRET_ARGUMENTS),
 	CONFIG_KEY_OWN("notify", config_cluster, notify, read_notify),
 	{0},
 };

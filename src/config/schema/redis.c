@@ -122,7 +122,7 @@ static const struct config_key redis_keys[] = {
 		.required = true,
 		.expected = ADDRESS_EXPECTED},
 	CONFIG_KEY_OWN("user", config_redis, user, read_word),
-	CONFIG_KEY_OWN("password", config_redis, password, read_word),
+	CONFIG_KEY_OWN("password", config_redis, password, read_word, .secret = SECRET_ALWAYS),
 	{.name = "password_file", .type = CONFIG_OWN, .read = read_password_file},
 	CONFIG_KEY_DURATION("timeout", config_redis, timeout_ms, 1, TIMEOUT_MAX_MS),
 	CONFIG_KEY_CHOICE("on_failure", config_redis, on_failure, config_on_failure),

@@ -39,7 +39,7 @@ static void read_tracked_command(struct config_reader *r, const config_setting_t
 static const struct config_key track_keys[] = {
 	{.name = "name", .type = CONFIG_NAME, CONFIG_MEMBER(config_track, name)},
 	CONFIG_KEY("command", CONFIG_OWN, config_track, command, .read = read_tracked_command,
-		.required = true, .expected = COMMAND_EXPECTED),
+		.required = true, .expected = COMMAND_EXPECTED, .secret = SECRET_ARGUMENTS),
 	CONFIG_KEY_DURATION("interval", config_track, interval_ms, 50, CONFIG_DAY_MS),
 	CONFIG_KEY_DURATION("timeout", config_track, timeout_ms, 10, CONFIG_DAY_MS),
 	CONFIG_KEY_NUMBER("fall", config_track, fall, 1, 1000),

@@ -4,6 +4,7 @@
 
 #include "base/redact.h"
 #include "ctl/conf_tokens.h"
+#include "keydoc/secret_keys.h"
 
 #include <stdlib.h>
 
@@ -11,20 +12,22 @@
  * the key or the section of a value at the top of an included file. */
 static bool is_secret(const struct conf_token *t, bool is_comment)
 {
+	unsigned flags = secret_key_flags(t->key, t->section);
+
 	if (t->key.n == 0)
 		return t->kind == CONF_STRING && !is_comment;
-	if (t->section.n == 0 && conf_is_one_of(t->key, " url body "))
+	if (t->section.n == 0 && secret_key_group_flags(t->key) & ~(unsigned)SECRET_NOT_BY_NAME)
 		return !is_comment;
-	if (conf_is_one_of(t->key, " value template prefix regex replacement "))
+	if (flags &
+		(SECRET_ALWAYS | SECRET_ARGUMENTS | SECRET_HASH | SECRET_URL_PATH | SECRET_IS_HEX))
+		return true;
+	if (flags & SECRET_NAMED)
 		return t->name.n > 0 ? redact_is_secret_name(t->name)
-				     : conf_is_one_of(t->key, " value template ");
-	if (conf_is_one_of(t->key, " body "))
-		return conf_is_one_of(t->section, " health ") && redact_is_secret_name(t->text);
-	if (conf_is_one_of(t->key, " send "))
+				     : (flags & SECRET_NAMED_VALUE) != 0;
+	if (flags & SECRET_BY_CONTENT)
 		return redact_is_secret_name(t->text);
-	if (conf_is_one_of(t->key, " url "))
-		return conf_is_one_of(t->section, " targets ");
-	return conf_is_one_of(t->key, " password token send_hex command entries ");
+	/* No row has this key, but users write it in place of token_file. */
+	return span_eq(t->key, span_str("token"));
 }
 
 static void append_redacted(struct span value, struct textbuf *out)
@@ -63,7 +66,7 @@ static void mask(struct span text, bool is_comment, struct textbuf *out)
 			tokens.rest = span_of(t.text.p, (size_t)(span_end(text) - t.text.p));
 			done = t.text.p;
 		} else if (is_value && !is_included && is_secret(&t, is_comment)) {
-			if (colon && conf_is_one_of(t.key, " entries "))
+			if (colon && secret_key_flags(t.key, t.section) & SECRET_HASH)
 				textbuf_span(
 					out, span_of(t.text.p, (size_t)(colon + 1 - t.text.p)));
 			textbuf_str(out, REDACTED);

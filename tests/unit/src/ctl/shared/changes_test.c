@@ -75,9 +75,15 @@ Test(changes, masks_secrets_in_any_spelling)
 		"url = \"https://ann:hunter2@example.org/\";",
 		"url = \"https://example.org/?k=hunter2\";",
 		"alerts = { targets = ( { url = \"https://example.org/hunter2\"; } ); };",
-		"health = { send = \"AUTH hunter2\"; };",
+		"health = { send = \"AUTH hunter2\"; };", "health = { body = \"pass=hunter2\"; };",
+		"body = \"hunter2\";", "token = \"hunter2\";",
+		"health = { send_hex = \"hunter2\"; };",
+		"cluster = { track = [\"check hunter2\"]; };",
+		"cluster = { notify_command = \"tell hunter2\"; };",
+		"h = ( { name = \"Cookie\"; prefix = \"hunter2\"; } );",
 		"health = { command = \"check hunter2\"; };"};
 	static const char *const plain[] = {"host = \"hunter2.example.org\";", "# hunter2",
+		"respond = { body = \"hunter2 passes\"; };", "rewrite = { regex = \"hunter2\"; };",
 		"password = \"x\"; realm = \"hunter2\";", "auth = { entries = [\"hunter2:x\"]; };",
 		"h = ( { name = \"X-Frame\"; value = \"hunter2\"; } );"};
 

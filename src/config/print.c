@@ -9,6 +9,7 @@
 #include "config/reader/units.h"
 
 #include <inttypes.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -146,6 +147,15 @@ static bool has_scheme(const char *text, const char *scheme)
 	return strncasecmp(text, scheme, strlen(scheme)) == 0 && text[strlen(scheme)];
 }
 
+static bool is_secret_hex(const char *hex)
+{
+	uint8_t bytes[REDACT_QUOTE_MAX];
+	size_t n;
+
+	return sodium_hex2bin(bytes, sizeof(bytes), hex, strlen(hex), " :", &n, NULL) < 0 ||
+	       redact_is_secret_name(span_of(bytes, n));
+}
+
 /* Tests whether a free-form string may hold a credential. */
 static bool is_secret(const config_setting_t *s, const char *text)
 {
@@ -159,7 +169,8 @@ static bool is_secret(const config_setting_t *s, const char *text)
 		return redact_is_secret_name(span_str(name)) || has_scheme(text, "Bearer ") ||
 		       has_scheme(text, "Basic ");
 	if (is_marked(s, SECRET_BY_CONTENT))
-		return redact_is_secret_name(span_str(text));
+		return is_marked(s, SECRET_IS_HEX) ? is_secret_hex(text)
+						   : redact_is_secret_name(span_str(text));
 	return is_marked(s, SECRET_ALWAYS);
 }
 

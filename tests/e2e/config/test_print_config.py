@@ -225,3 +225,10 @@ def test_invalid_file_prints_nothing(tmp_path):
     (tmp_path / "a.conf").write_text("workers = -1; listeners = (); backends = ();")
     result = examples.run(AEGISLB, tmp_path / "a.conf", "--print-config")
     assert (result.returncode, result.stdout) == (78, "") and "a.conf:1: workers" in result.stderr
+
+
+@pytest.mark.parametrize("data, shown", [(b"AUTH hunter2\r\n", "2a2a2a"), (b"PING", "50:49:4e:47")])
+def test_password_in_hexadecimal_is_masked(tmp_path, data, shown):
+    (tmp_path / "a.conf").write_text(f'''listeners = ( {{ mode = "tcp"; bind = 8080; default_backend = "b"; }} );
+        backends = ( {{ name = "b"; servers = "127.0.0.1:1"; health = {{ send_hex = "{data.hex(":")}"; }}; }} );''')
+    assert f'send_hex = "{shown}"' in printed(tmp_path / "a.conf").stdout

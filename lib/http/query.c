@@ -35,8 +35,8 @@ struct span http_query_decode(struct span text, uint8_t *out)
 
 static bool holds_credential(struct span name)
 {
-	static const char *const names[] = {
-		"token", "access_token", "api_key", "apikey", "password", "secret", "client_secret"};
+	static const char *const names[] = {"token", "access_token", "api_key", "apikey",
+		"password", "secret", "client_secret"};
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		if (http_is(name, names[i]))
@@ -53,10 +53,11 @@ struct span http_query_mask(struct span target, uint8_t *out)
 	if (target.n > 0)
 		http_take_until(&query, '?');
 	while (http_next_parameter(&query, &name, &value))
-		if (value.n > 0 && holds_credential(name)) {
+		if (value.n > 0 && value.p[0] != ' ' && holds_credential(name)) {
 			wire_put_bytes(&w, span_of(uncopied, (size_t)(value.p - uncopied)));
 			wire_put_text(&w, REDACTED);
-			uncopied = span_end(value);
+			/* A request line continues after the target. */
+			uncopied = span_end(http_take_until(&value, ' '));
 		}
 	if (uncopied == target.p)
 		return target;

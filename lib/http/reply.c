@@ -163,20 +163,26 @@ static bool is_cache_control(struct span name)
 	       http_is(name, "surrogate-control");
 }
 
-bool http_header_allows_caching(struct span name, struct span value)
+const char *http_uncached_value(struct span name, struct span value)
 {
-	bool allows = !value.p;
+	bool has_lifetime = false, is_stale = false, is_public = false;
 	struct span argument;
 
+	if (http_is(name, "expires") || http_is(name, "x-accel-expires"))
+		return http_is(value, "0") || http_is(value, "-1") ? NULL : "0";
 	if (!is_cache_control(name))
-		return http_is(name, "expires");
+		return NULL;
 	while (http_next_word(&value, &argument)) {
 		struct span directive = http_take_until(&argument, '=');
 
-		if (http_is(directive, "no-store"))
-			return false;
-		allows |= http_is(directive, "public") || http_is(directive, "immutable") ||
-			  (argument.n > 0 && argument.p[0] != '"' && !http_is(argument, "0"));
+		if (http_is(directive, "no-store") ||
+			(http_is(directive, "no-cache") && argument.n == 0))
+			return NULL;
+		if (http_is(argument, "0"))
+			is_stale = true;
+		else if (!http_is(directive, "no-cache") && !http_is(directive, "private"))
+			has_lifetime |= argument.n > 0;
+		is_public |= http_is(directive, "public");
 	}
-	return allows;
+	return has_lifetime || (is_public && !is_stale) ? "no-store" : NULL;
 }

@@ -37,7 +37,8 @@ static inline bool http_reply_is_interim(const struct http_reply *r)
 	return r->status < 200 && r->status != 101;
 }
 
-/* Tests whether a response header may let a cache keep the response. A NULL value is unknown. */
-bool http_header_allows_caching(struct span name, struct span value);
+/* If a response header lets a cache serve the response without asking, returns a value for it that forbids that.
+ * Otherwise returns NULL. */
+const char *http_uncached_value(struct span name, struct span value);
 
 #endif

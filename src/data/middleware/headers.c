@@ -8,25 +8,28 @@ static bool is_excepted(const struct middleware_call *call, const struct config_
 	return h->n_except > 0 && addr_in_any(&call->x->client, h->except, h->n_except);
 }
 
-/* Tests whether a rule would make an error cacheable, which would then outlast its cause. */
-static bool caches_error(const struct config_header *h, bool is_error)
+static void remove_all(const struct middleware_call *call, struct http_edits *edits,
+	const struct config_header *headers, size_t n)
 {
-	const char *value = h->regex ? h->replacement : h->value;
-
-	return is_error && http_header_allows_caching(span_str(h->name),
-				   h->template ? span_of(NULL, 0) : span_str(value));
+	for (size_t i = 0; i < n; i++)
+		if (!headers[i].add && !headers[i].regex && !is_excepted(call, &headers[i]))
+			http_edits_remove(edits, span_str(headers[i].name));
 }
 
-static void remove_all(const struct middleware_call *call, struct http_edits *edits,
-	const struct config_header *headers, size_t n, bool is_error)
+/* Adds a rule's line. A cached error would outlast its cause, so an error gets a value that forbids caching. */
+static void add(struct http_edits *edits, struct span name, struct span value, bool is_error)
 {
-	for (const struct config_header *h = headers; n > 0; h++, n--)
-		if (!h->add && !h->regex && !is_excepted(call, h) && !caches_error(h, is_error))
-			http_edits_remove(edits, span_str(h->name));
+	const char *uncached = is_error ? http_uncached_value(name, value) : NULL;
+
+	if (uncached)
+		http_edits_set(edits, name, span_str(uncached));
+	else
+		http_edits_add(edits, name, value);
 }
 
 /* Adds a copy of a received line with the matches of h->regex replaced. Drops an empty Cookie header. */
-static void add_replaced(struct http_edits *edits, const struct config_header *h, struct span rest)
+static void add_replaced(
+	struct http_edits *edits, const struct config_header *h, struct span rest, bool is_error)
 {
 	uint8_t line[HTTP_HEAD_MAX];
 	struct wire_writer w = wire_write(line, sizeof(line));
@@ -46,12 +49,12 @@ static void add_replaced(struct http_edits *edits, const struct config_header *h
 	edits->is_too_large |= w.failed;
 	edits->failed |= w.failed || !http_is_text(span_of(line, wire_written(&w)));
 	if (wire_written(&w) > 0 || !http_is(span_str(h->name), "cookie"))
-		http_edits_add(edits, span_str(h->name), span_of(line, wire_written(&w)));
+		add(edits, span_str(h->name), span_of(line, wire_written(&w)), is_error);
 }
 
 /* Applies h->regex to the lines of `head` that earlier edits have kept. */
 static void replace_received(struct http_edits *edits, const struct config_header *h,
-	const struct http_head *head, struct span bytes)
+	const struct http_head *head, struct span bytes, bool is_error)
 {
 	for (unsigned i = 0; i < head->n_fields; i++) {
 		const struct http_field *f = &head->fields[i];
@@ -61,9 +64,9 @@ static void replace_received(struct http_edits *edits, const struct config_heade
 			continue;
 		/* In both directions, the rule sees an ETag as the server has issued it. */
 		if (line.replaced && head->kind == HTTP_REQUEST)
-			add_replaced(edits, h, line.prefix);
+			add_replaced(edits, h, line.prefix, is_error);
 		else
-			add_replaced(edits, h, http_part(bytes, f->value));
+			add_replaced(edits, h, http_part(bytes, f->value), is_error);
 	}
 	http_edits_drop_received(edits, span_str(h->name));
 }
@@ -103,21 +106,16 @@ static void set_all(const struct middleware_call *call, struct http_edits *edits
 	const struct http_edits *expanded = call->state;
 	struct span name, value;
 
-	remove_all(call, edits, headers, n, is_error);
+	remove_all(call, edits, headers, n);
 	for (const struct config_header *h = headers; n > 0; h++, n--) {
-		if (caches_error(h, is_error)) {
-			if (h->value && strstr(h->value, "private"))
-				http_edits_add(edits, span_str(h->name), span_str("private"));
-		} else if (h->regex && head.n > 0) {
-			replace_received(edits, h, &call->x->head, head);
-		} else if (!h->regex && !h->template && !is_excepted(call, h)) {
-			http_edits_add(edits, span_str(h->name), span_str(h->value));
-		}
+		if (h->regex && head.n > 0)
+			replace_received(edits, h, &call->x->head, head, is_error);
+		else if (!h->regex && !h->template && !is_excepted(call, h))
+			add(edits, span_str(h->name), span_str(h->value), is_error);
 	}
 	edits->failed |= expanded->failed;
 	for (size_t at = 0; expanded->pool && http_edits_next_added(expanded, &at, &name, &value);)
-		if (!is_error || !http_header_allows_caching(name, span_of(NULL, 0)))
-			http_edits_add(edits, name, value);
+		add(edits, name, value, is_error);
 }
 
 static void on_end(const struct middleware_call *call)
@@ -131,7 +129,7 @@ static enum middleware_result edit_request(const struct middleware_call *call)
 
 	if (expand_all(call, h->request_set, h->n_request_set) != MIDDLEWARE_CONTINUE)
 		return MIDDLEWARE_RESPONDED;
-	remove_all(call, &call->x->request_edits, h->request_remove, h->n_request_remove, false);
+	remove_all(call, &call->x->request_edits, h->request_remove, h->n_request_remove);
 	set_all(call, &call->x->request_edits, h->request_set, h->n_request_set, call->head, false);
 	return MIDDLEWARE_CONTINUE;
 }
@@ -161,9 +159,10 @@ static enum middleware_result edit_response(
 {
 	const struct config_headers *h = &call->group->headers;
 
-	remove_all(call, &response->edits, h->response_remove, h->n_response_remove, false);
+	remove_all(call, &response->edits, h->response_remove, h->n_response_remove);
 	set_all(call, &response->edits, h->response_set, h->n_response_set,
-		response->upstream ? response->head : span_of(NULL, 0), reports_error(call->x, response));
+		response->upstream ? response->head : span_of(NULL, 0),
+		reports_error(call->x, response));
 	/* The site's policy would block the script of the challenge page, which has its own. */
 	if (call->x->reason == END_CHALLENGED)
 		http_edits_remove(&response->edits, span_str("Content-Security-Policy"));

@@ -229,7 +229,7 @@ void subrequest_relay(struct subrequest *s, unsigned status, struct http_edits *
 	struct span name, value;
 
 	for (size_t at = 0; subrequest_next_header(s, &at, &name, &value);)
-		if (s->status >= 300 || !http_header_allows_caching(name, value))
+		if (s->status >= 300 || !http_uncached_value(name, value))
 			http_edits_add(edits, name, value);
 	http_respond(s->parent, &response);
 }

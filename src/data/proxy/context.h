@@ -72,10 +72,11 @@ struct proxy_request {
 	bool has_foreign_cookie; /* the sticky cookie does not name this node */
 	bool has_failed_connect, has_timed_out;
 	bool has_claimed_slot; /* it waits beyond the queue timeout, for a stalled request to go */
-	bool is_from_proxy;    /* set for a request with a body: its connection has several visitors */
+	bool is_from_proxy; /* set for a request with a body: its connection has several visitors */
 	/* For a request that a server has cut off: restart/cut_off.h */
 	bool needs_restart; /* it has been to every server */
 	bool only_connects; /* this attempt sends nothing */
+	bool awaits_exit;   /* its connection is open, and the server may be shutting down */
 	struct mono cut_off_sent_at; /* 0: it has not been cut off */
 	/* For a request that goes to another member: members/hop.h */
 	bool is_hop;

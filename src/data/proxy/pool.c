@@ -268,8 +268,12 @@ static bool may_close_soon(const struct http_upstream *u, const struct http_exch
 	if (u->keep_alive_ms == HTTP_KEEP_ALIVE_UNLIMITED)
 		return mono_reached(loop_now(loop), mono_add_ms(u->idle_since, SURE_IDLE_MS));
 	/* With a long timeout, a new connection is the greater risk: the backlog may be full. */
-	return u->keep_alive_ms <= IDLE_MS && atomic_load_explicit(late_us(u->proxy, u->server_id),
-						      memory_order_relaxed) >= quiet.us;
+	if (u->keep_alive_ms > IDLE_MS)
+		return false;
+	/* Behind a port forwarder, such a close would pass for a cut-off, and prevent the retry. */
+	return x->request.method == HTTP_PUT || x->request.method == HTTP_DELETE ||
+	       atomic_load_explicit(late_us(u->proxy, u->server_id), memory_order_relaxed) >=
+		       quiet.us;
 }
 
 /* Closes pooled connections that have expired, or whose server has changed its address. */

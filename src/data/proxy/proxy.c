@@ -265,6 +265,7 @@ static int begin_connect(struct http_exchange *x)
 	p->send_broken = p->acknowledged = false;
 	p->reuse = may_share(x) ? current_backend(x)->reuse : REUSE_NEVER;
 	drop_proxy_header(x);
+	p->awaits_exit = false;
 	p->only_connects = p->needs_restart && !cut_off_has_restarted(x);
 	if (p->only_connects) {
 		to.tls = NULL;
@@ -380,7 +381,10 @@ static enum http_proxy_state choose(struct http_exchange *x)
 	case UPSTREAM_FULL:
 		return wait_in_queue(x);
 	case UPSTREAM_TRIED_ALL:
-		return unserved(x, 0, END_CONNECT_FAILED);
+		return unserved(x, 0,
+			x->proxy->cut_off_sent_at.us && !x->proxy->has_failed_connect
+				? END_SERVER_RESET
+				: END_CONNECT_FAILED);
 	case UPSTREAM_NONE:
 	case UPSTREAM_GONE:
 		break;
@@ -652,13 +656,13 @@ static bool attach(struct http_exchange *x, struct span bytes, bool is_h2c)
 }
 
 /* A CDN that is not listed in trusted_proxies still names its visitor. */
-static bool is_from_proxy(const struct http_exchange *x)
+static bool is_from_proxy(const struct http_exchange *x, struct span bytes)
 {
 	for (unsigned i = 0; i < x->head.n_fields; i++)
-		if (x->head.fields[i].id == HTTP_X_FORWARDED_FOR ||
-			x->head.fields[i].id == HTTP_FORWARDED)
+		if (http_field_is_forwarding(http_part(bytes, x->head.fields[i].name)))
 			return true;
-	return x->conn->hop || http_origin_is_trusted(x);
+	return x->conn->hop || http_origin_is_trusted(x) ||
+	       http_head_has_named(&x->head, bytes, "via");
 }
 
 bool http_proxy_begin(struct http_exchange *x, struct span bytes)
@@ -666,7 +670,7 @@ bool http_proxy_begin(struct http_exchange *x, struct span bytes)
 	bool ok = attach(x, bytes, proxy_uses_http2(x, proxy_backend(x), bytes));
 
 	x->proxy->dispatch.choice.is_request = true;
-	x->proxy->is_from_proxy = x->request.body.kind != HTTP_BODY_NONE && is_from_proxy(x);
+	x->proxy->is_from_proxy = x->request.body.kind != HTTP_BODY_NONE && is_from_proxy(x, bytes);
 	outcome_note_page(x, bytes);
 	http_account_backend_opened(x);
 	http_sticky_read(x, bytes);

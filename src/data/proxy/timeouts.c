@@ -6,6 +6,7 @@
 #include "data/proxy/outcome.h"
 #include "data/proxy/pool.h"
 #include "data/proxy/restart/accept.h"
+#include "data/proxy/restart/cut_off.h"
 #include "data/proxy/restart/wait.h"
 #include "data/proxy/slow_handshake.h"
 #include "data/proxy/unreachable.h"
@@ -78,6 +79,8 @@ static uint64_t timeout_ms(const struct http_exchange *x)
 		return dispatch_backoff_ms(t->connect_ms);
 	if (x->proxy->dispatch.is_queued)
 		return queue_timeout_ms(x);
+	if (x->phase == HTTP_PHASE_EXCHANGE && x->proxy->awaits_exit)
+		return CUT_OFF_EXIT_MS;
 	if (x->phase == HTTP_PHASE_CHOOSE || !x->proxy->upstream->connected)
 		return x->phase != HTTP_PHASE_CHOOSE && x->proxy->upstream->handshake_s > 0
 			       ? x->proxy->upstream->handshake_s * UINT64_C(1000)
@@ -130,6 +133,8 @@ static bool time_out(struct http_exchange *x)
 		p->needs_restart = p->cut_off_sent_at.us != 0;
 		balancer_forget_tries(&p->dispatch.choice);
 		http_proxy_choose_again(x);
+	} else if (p->awaits_exit) {
+		http_proxy_give_up(x, 502, END_SERVER_RESET, NULL);
 	} else if (!p->upstream->connected && slow_handshake_may_extend(x)) {
 		extend_handshake(x);
 	} else if (!p->upstream->connected) {

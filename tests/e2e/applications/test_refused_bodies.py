@@ -50,10 +50,11 @@ def test_unread_body_reaches_no_later_request(bed, status, body):
             assert ask(follower, "/read/200", follows_with) == (200, b"page")
 
 
-def test_visitors_of_a_cdn_share_no_such_connection(bed):
+@pytest.mark.parametrize("header", ["X-Forwarded-For", "X-Real-IP"])
+def test_visitors_of_a_cdn_share_no_such_connection(bed, header):
     with connect() as cdn:
-        assert ask(cdn, "/unread/403", "password=hunter2", **{"X-Forwarded-For": "192.0.2.1"})[0] == 403
-        assert ask(cdn, "/read/200", "a=b", **{"X-Forwarded-For": "192.0.2.2"}) == (200, b"page")
+        assert ask(cdn, "/unread/403", "password=hunter2", **{header: "192.0.2.1"})[0] == 403
+        assert ask(cdn, "/read/200", "a=b", **{header: "192.0.2.2"}) == (200, b"page")
 
 
 def test_errors_of_an_ordinary_server_cost_no_connection(bed):

@@ -17,16 +17,17 @@ http { access_log off; client_body_temp_path DIR/t1; proxy_temp_path DIR/t2; fas
        uwsgi_temp_path DIR/t4; scgi_temp_path DIR/t5; large_client_header_buffers 4 128k;
        server { listen 8080; listen 8081 proxy_protocol; root DIR/www;
                 location = /other-port { return 301 http://$host:9090/other-port/; }
+                location = /fragment { return 301 "http://$host:8080/fragment/#/home"; }
                 location = /other-path { return 301 http://$host:8080/admin/; }
                 location = /other-host { return 301 http://b.test:8080/other-host/; }
                 location = /error.html { expires 1y; return 200 "sorry"; }
-                location = /gone { add_header Cache-Control no-cache always; return 410; } } }"""
+                location = /gone { add_header Cache-Control max-age=60 always; return 410; } } }"""
 
 
 @pytest.fixture
 def bed(authority, tmp_path):
     with apps_lab.open_bed("aegislb", authority, tmp_path) as bed:
-        for name in ("docs", "café"):
+        for name in ("docs", "café", "c++"):
             (bed.folder / "www" / name).mkdir(parents=True)
         (bed.folder / "www/docs/index.html").write_text("the manual")
         (bed.folder / "nginx.conf").write_text(NGINX.replace("DIR", str(bed.folder)))
@@ -49,14 +50,16 @@ def rule(value, name="Cache-Control"):
 
 
 def test_rules_cache_pages_but_no_errors(bed):
+    never, stale = "no-store", "public, max-age=0, must-revalidate"
+    page = 'error_pages = ( { statuses = [502, 503]; backend = "pages"; path = "/error.html"; } );'
+    away = 'error_pages = ( { statuses = [502, 503]; redirect = "http://b.test/"; } );'
     cases = {  # the keys, the port, and Cache-Control for a page, a 404 and a 410 that has its own
-        "year": (rule(YEAR), 8080, [[YEAR], [], ["no-cache"]]),
-        "down": (rule(YEAR), 9, [[], [], []]),
-        "never": (rule("no-store"), 8080, [["no-store"]] * 3),
-        "check": (rule("max-age=0, must-revalidate"), 8080, [["max-age=0, must-revalidate"]] * 3),
-        "private": (rule("private, max-age=60"), 8080, [["private, max-age=60"], ["private"], ["no-cache", "private"]]),
-        "page": ('error_pages = ( { statuses = [502, 503]; backend = "pages"; path = "/error.html"; } );', 9, [[]] * 3),
-        "away": (rule(YEAR) + 'error_pages = ( { statuses = [502, 503]; redirect = "http://b.test/"; } );', 9, [[]] * 3),
+        "year": (rule(YEAR), 8080, [[YEAR], [never], [never]]),
+        "down": (rule(YEAR), 9, [[never]] * 3),
+        "stale": (rule(stale), 8080, [[stale]] * 3),
+        "none": ("", 8080, [[], [], ["max-age=60"]]),
+        "page": (page, 9, [[]] * 3),
+        "away": (rule(YEAR) + away, 9, [[never]] * 3),
     }
     bed.serve(", ".join(site(keys + "retries = 0;", f"http://{name}.test", port)
                         for name, (keys, port, _) in cases.items()) + "," + site(rule(YEAR, "CDN-Cache-Control")),
@@ -64,7 +67,8 @@ def test_rules_cache_pages_but_no_errors(bed):
     assert {name: [header(bed, "Cache-Control", f"http://{name}.test{path}") for path in ("/docs/", "/none", "/gone")]
             for name in cases} == {name: case[2] for name, case in cases.items()}
     assert bed.fetch("http://page.test/") == "sorry"
-    assert [header(bed, "CDN-Cache-Control", f"https://a.test{path}") for path in ("/docs/", "/none")] == [[YEAR], []]
+    assert [header(bed, "CDN-Cache-Control", f"https://a.test{path}") for path in ("/docs/", "/none")] == [
+        [YEAR], [never]]
 
 
 def test_chromium_shows_the_page_after_a_recovery(site, tmp_path):
@@ -91,6 +95,8 @@ def test_slash_redirect_gets_the_visitors_origin(bed):
         "https://a.test/docs": "https://a.test/docs/",
         "https://a.test/docs?a=b%20c": "https://a.test/docs/?a=b%20c",
         "https://a.test/caf%c3%a9": "https://a.test/caf%C3%A9/",
+        "https://a.test/c%2B%2B": "https://a.test/c++/",
+        "https://a.test/fragment": "https://a.test/fragment/#/home",
         "http://plain.test/docs": "http://plain.test/docs/",
         "http://proxied.test/docs": "http://proxied.test/docs/",
         "https://a.test/other-port": "http://a.test:9090/other-port/",

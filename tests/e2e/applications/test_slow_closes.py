@@ -16,9 +16,10 @@ const [port, runs, timeout, keepAlive] = process.argv.slice(2);
 const fs = require("fs");
 const server = require("http").createServer((request, response) => {
     const [path, ms] = request.url.split("?");
+    if (path == "/warm") return setTimeout(() => response.end("quick"), 300);
     if (path == "/block") {
-        response.end("blocking");
-        return setTimeout(() => { for (const end = Date.now() + +ms; Date.now() < end;); }, 0);
+        fs.appendFileSync(runs, "blocking\\n");
+        for (const end = Date.now() + +ms; Date.now() < end;);
     }
     if (path != "/slow") return response.end("quick");
     fs.appendFileSync(runs, `${port} ${request.method}\\n`);
@@ -27,6 +28,7 @@ const server = require("http").createServer((request, response) => {
 });
 server.timeout = +timeout;
 server.keepAliveTimeout = +keepAlive;
+process.on("SIGTERM", () => { server.closeAllConnections(); setTimeout(process.exit, 300); });
 server.listen(+port, "127.0.0.1");
 """
 WSGI = """
@@ -115,29 +117,36 @@ def test_only_a_read_moves_to_another_server(bed, method, expected):
     assert runs(bed) == [f"8080 {method}", f"8081 {method}"][:1 + (method == "GET")]
 
 
-@pytest.mark.parametrize("keys", ['retries = 10;', 'restart_wait = "1m";'])
-def test_long_poll_survives_a_restart(bed, keys):
+@pytest.mark.parametrize("keys, how", [
+    ('retries = 10;', signal.SIGKILL), ('restart_wait = "1m";', signal.SIGKILL),
+    ('restart_wait = "1m";', signal.SIGTERM)], ids=["retries", "killed", "stopped"])
+def test_long_poll_survives_a_restart(bed, keys, how):
     server = node(bed, timeout=0)
     serve(bed, keys=f'health = "off"; {keys}')
     with concurrent.futures.ThreadPoolExecutor() as pool:
         poll = pool.submit(ask, bed, "GET", "/slow")
         lab.wait_until(lambda: runs(bed), 30, "the poll")
         assert not concurrent.futures.wait([poll], 2.2).done
-        os.kill(server.pid, signal.SIGKILL)
+        os.kill(server.pid, how)
+        server.exit_status(30)
         assert not concurrent.futures.wait([poll], 0.5).done
         (bed.folder / "runs.8080").touch()
         node(bed, timeout=0)
         assert poll.result() == (200, "done by 8080")
 
 
-@pytest.mark.parametrize("method, port", [("GET", 8080), ("DELETE", 8080), ("GET", 8090)])
+@pytest.mark.parametrize("method, port", [("GET", 8080), ("DELETE", 8080), ("GET", 8090), ("DELETE", 8090)])
 def test_blocked_server_that_closes_an_idle_connection_is_retried(bed, method, port):
     """Port 8090 is a forwarder, which turns the server's reset into an orderly close, as docker-proxy does."""
     node(bed, timeout=0, keep_alive=2000)
     bed.program("socat", 8090, "socat", "-t0", "TCP-LISTEN:8090,fork,reuseaddr", "TCP:127.0.0.1:8080")
     serve(bed, (port,), 'health = "off";')
-    assert ask(bed, "GET", "/block?3500") == (200, "blocking")
-    assert ask(bed, method, "/") == (200, "quick")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        assert list(pool.map(lambda _: ask(bed, "GET", "/warm"), range(2))) == [(200, "quick")] * 2
+        block = pool.submit(ask, bed, "GET", "/block?4000")
+        lab.wait_until(lambda: runs(bed), 30, "the block")
+        assert not concurrent.futures.wait([block], 0.3).done
+        assert ask(bed, method, "/") == (200, "quick")
 
 
 def test_query_is_retried_after_an_immediate_close(bed):

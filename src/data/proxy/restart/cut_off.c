@@ -51,14 +51,18 @@ bool cut_off_has_restarted(const struct http_exchange *x)
 
 enum http_proxy_state cut_off_await_connect(struct http_exchange *x)
 {
-	struct link *link = &x->proxy->upstream->link;
-	ssize_t result = link_send(link, span_str(""));
+	struct proxy_request *p = x->proxy;
+	struct link *link = &p->upstream->link;
+	ssize_t result = p->awaits_exit ? 0 : link_send(link, span_str(""));
 
-	if (result == 0)
+	if (result == 0 && !x->restart.is_enabled)
 		return http_proxy_give_up(x, 502, END_SERVER_RESET, NULL);
-	if (result != -EAGAIN)
+	if (result == 0 && (link->ended || link->failed))
+		result = -ECONNREFUSED;
+	if (result != 0 && result != -EAGAIN)
 		return http_proxy_connect_failed(x, (int)-result);
-	if (!x->protocol->watch(x) || !link_watch(link, x->conn->loop->poller, true))
+	p->awaits_exit = result == 0;
+	if (!x->protocol->watch(x) || !link_watch(link, x->conn->loop->poller, !p->awaits_exit))
 		return http_proxy_give_up(x, 503, END_NO_MEMORY, NULL);
 	return HTTP_PROXY_WAIT;
 }

@@ -18,7 +18,10 @@ void cut_off_note_connect(const struct http_exchange *x, int error);
 /* Tests whether the selected server has refused a connection since the cut-off attempt began. */
 bool cut_off_has_restarted(const struct http_exchange *x);
 
-/* Runs an attempt that has x->proxy->only_connects. The client gets 502 if the server accepts the connection. */
+/* Runs an attempt that has x->proxy->only_connects. The client gets 502 if the server accepts the connection. With
+ * restart_wait, the connection must also stay open for CUT_OFF_EXIT_MS, because a server that shuts down may close its
+ * listening socket last. */
+enum { CUT_OFF_EXIT_MS = 1000 };
 enum http_proxy_state cut_off_await_connect(struct http_exchange *x);
 
 #endif

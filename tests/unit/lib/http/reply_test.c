@@ -119,26 +119,25 @@ Test(http_reply, sloppy_response_is_accepted_without_reuse)
 
 Test(http_reply, headers_that_allow_caching)
 {
-	static const struct {
-		const char *name, *value;
-		bool allows;
-	} rows[] = {
-		{"Cache-Control", "max-age=60", true},
-		{"cache-control", "Public", true},
-		{"Cache-Control", "max-age=0, s-maxage=600", true},
-		{"Cache-Control", "no-cache, stale-if-error=60", true},
-		{"Cloudflare-CDN-Cache-Control", "max-age=60", true},
-		{"Surrogate-Control", "max-age=60", true},
-		{"Expires", "Thu, 31 Dec 2037 23:55:55 GMT", true},
-		{"Cache-Control", "max-age=0, must-revalidate", false},
-		{"Cache-Control", "max-age=60, no-store", false},
-		{"Cache-Control", "private=\"Set-Cookie\"", false},
-		{"Strict-Transport-Security", "max-age=60", false},
+	static const char *const rows[][3] = {
+		{"Cache-Control", "max-age=60", "no-store"},
+		{"Cache-Control", "private, max-age=\"60\"", "no-store"},
+		{"cache-control", "Public", "no-store"},
+		{"Cache-Control", "max-age=0, s-maxage=600", "no-store"},
+		{"Cloudflare-CDN-Cache-Control", "max-age=60", "no-store"},
+		{"Surrogate-Control", "max-age=60", "no-store"},
+		{"Expires", "Thu, 31 Dec 2037 23:55:55 GMT", "0"},
+		{"Expires", "-1", ""},
+		{"Cache-Control", "public, max-age=0, must-revalidate", ""},
+		{"Cache-Control", "public, no-cache", ""},
+		{"Cache-Control", "max-age=60, no-store", ""},
+		{"Cache-Control", "private=\"Set-Cookie\"", ""},
+		{"Strict-Transport-Security", "max-age=60", ""},
 	};
 
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-		cr_expect_eq(
-			http_header_allows_caching(span_str(rows[i].name), span_str(rows[i].value)),
-			rows[i].allows, "%s: %s", rows[i].name, rows[i].value);
-	cr_expect(http_header_allows_caching(span_str("Cache-Control"), span_of(NULL, 0)));
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		const char *value = http_uncached_value(span_str(rows[i][0]), span_str(rows[i][1]));
+
+		cr_expect_str_eq(value ? value : "", rows[i][2], "%s: %s", rows[i][0], rows[i][1]);
+	}
 }

@@ -54,6 +54,7 @@ static void on_server_observed(void *arg, struct server *s)
 	const struct subsystems *all = arg;
 
 	shared_health_observed(all->shared_health, s);
+	checks_hasten_skipped(s);
 	if (s->initial.host.lookup && !check_statuses[s->last_check.status].ok)
 		resolver_refresh(all->resolver, s->initial.host.lookup);
 	if (s->initial.host.lookup && !s->unresolved &&

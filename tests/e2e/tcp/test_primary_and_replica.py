@@ -19,6 +19,7 @@ ONE, TWO = 7001, 7002
 # Without QUIT, Redis keeps the connection open, and the check of a replica fails only at its timeout.
 SLOW_ROLE = r'send = "INFO replication\r\n"; expect_reply = "role:master"; interval = "50ms"; timeout = "60s";'
 ROLE = SLOW_ROLE.replace(r'\r\n"', r'\r\nQUIT\r\n"')
+RARE_ROLE = ROLE.replace("50ms", "1h")
 REPLICA = ("--replicaof", "127.0.0.1", "1")
 
 
@@ -113,6 +114,13 @@ def stop(bed, port):
     bed.wait(port, "DOWN")
 
 
+def check_rarely(bed):
+    """Changes the interval to an hour, and waits for the checks that the reload starts."""
+    before = {port: bed.checks(port) for port in (ONE, TWO)}
+    bed.site.reload(ROLE, RARE_ROLE)
+    wait_until(lambda: all(bed.checks(port) > n for port, n in before.items()), what="the last checks")
+
+
 def set_check_user(bed, port, state):
     assert bed.redis[port].ask("acl", "setuser", "default", "+info" if state else "-info") == "OK"
 
@@ -159,6 +167,23 @@ def test_check_that_breaks_on_one_server_after_the_other_refuses_nobody_and_clos
         bed.wait(port, "UP")
         bed.let_checks_run(TWO)
     assert ports_of(clients) == {ONE, TWO}
+
+
+@pytest.mark.parametrize("how", ["stop", "maint"])
+def test_rolling_restart_does_not_wait_for_the_next_check(bed, how):
+    bed.run(ONE)
+    bed.run(TWO)
+    bed.start()
+    bed.let_checks_run(ONE)
+    stop(bed, ONE)
+    bed.let_checks_run(TWO)
+    check_rarely(bed)
+    bed.run(ONE)
+    if how == "stop":
+        bed.redis[TWO].kill()
+    else:
+        bed.site.balancer.ask(f"set server db/s{TWO} state maint")
+    wait_until(lambda: bed.reached() == {ONE}, what="clients to reach the restarted server")
 
 
 def test_server_that_never_passed_is_tried_once_the_other_is_removed(bed):
@@ -352,6 +377,15 @@ def test_on_down_close_also_closes_the_connections_to_a_demoted_primary_that_was
     assert ports_of(clients) == {ONE}
     assert bed.redis[TWO].ask("replicaof", "no", "one") == "OK"
     wait_until(lambda: ports_of(clients) == {None}, what="the old primary's connections to close")
+
+
+def test_promoted_replica_does_not_wait_for_the_next_check(bed):
+    start_pair(bed)
+    stop(bed, ONE)
+    check_rarely(bed)
+    assert bed.reached() == {None}
+    assert bed.redis[TWO].ask("replicaof", "no", "one") == "OK"
+    wait_until(lambda: bed.reached() == {TWO}, what="clients to reach the new primary")
 
 
 def test_failover(bed):

@@ -19,7 +19,9 @@ enum {
 	BOOT_INTERVAL_MS = 1000,
 	BOOT_WINDOW_MS = 120000,
 	BURST_MS = 200,
-	BURST_TIMEOUT_MS = 190
+	BURST_TIMEOUT_MS = 190,
+	SKIPPED_INTERVAL_MS = 200,
+	SKIPPED_WINDOW_MS = 120000
 };
 
 /* One server's checks. In maintenance it has no timer and no probe runs. */
@@ -205,6 +207,28 @@ static void end(struct check *c)
 	evtimer_del(&c->timer);
 	end_burst(c);
 	probe_stop(c->probe);
+}
+
+/* --- skipped servers --- */
+
+void checks_hasten_skipped(const struct server *s)
+{
+	const struct backend *b = s->backend;
+	struct mono now = mono_now();
+	bool is_failing = server_is_up(s) && !check_statuses[s->last_check.status].ok;
+	bool is_in_outage = b->down_since.us != 0 &&
+			    !mono_reached(now, mono_add_ms(b->down_since, SKIPPED_WINDOW_MS));
+
+	if (!b->has_tcp_listener || (!is_failing && !is_in_outage))
+		return;
+	for (size_t i = 0; i < b->n_servers; i++) {
+		const struct server *other = b->servers[i];
+		struct check *c = other->check;
+		struct mono due = mono_add_ms(other->last_check_at, SKIPPED_INTERVAL_MS);
+
+		if (c && other->is_skipped && is_scheduled(c) && due.us < c->due.us)
+			begin(c, mono_diff_us(now, due));
+	}
 }
 
 /* --- results --- */

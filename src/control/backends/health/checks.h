@@ -43,6 +43,10 @@ void checks_commit(struct checks *checks, struct checks_next *next);
  * one contradicts the report. Ignored during maintenance or another burst. */
 void checks_burst(struct server *s);
 
+/* Handles the observed hook. If `s` begins to fail or its backend is down, the skipped servers are checked
+ * early, because clients are refused until a check shows that one has returned or was promoted. */
+void checks_hasten_skipped(const struct server *s);
+
 /* Returns the timeout of a burst check, given the duration of the last successful check. */
 uint64_t checks_burst_timeout_ms(uint64_t good_us);
 

@@ -187,7 +187,8 @@ static void record_result(struct servers *s, struct server *srv, const struct ch
 	bool ok = check_statuses[r->status].ok;
 	bool was_doubtful =
 		!srv->has_result || srv->health.score < srv->health.rise + srv->health.fall - 1;
-	bool may_change_skipping = !srv->has_result || srv->backend->down_since.us != 0;
+	bool may_change_skipping =
+		!srv->has_result || srv->backend->down_since.us != 0 || (!ok && server_is_up(srv));
 	enum health_change change;
 	int crossed;
 

@@ -224,7 +224,7 @@ def test_connect_check_still_tries_every_server(bed):
 def test_first_server_gets_the_clients_of_a_start_although_the_second_passes_sooner(bed):
     bed.run(ONE)
     bed.run(TWO)
-    bed.start(more='balance = "first";')
+    bed.start(f'type = "command"; command = "[ $2 = {TWO} ] || sleep 0.4";', more='balance = "first";')
     assert bed.reached() == {ONE}
 
 

@@ -75,8 +75,7 @@ void backend_renumber(struct backend *b)
 
 /* --- on_primary_up --- */
 
-/* Tests whether new clients reach `other` only while `srv` is unusable. */
-static bool displaces(const struct server *srv, const struct server *other)
+bool server_displaces(const struct server *srv, const struct server *other)
 {
 	const struct config_backend *conf = srv->backend->conf;
 
@@ -96,7 +95,7 @@ void servers_close_backups(struct servers *s, const struct server *srv)
 		b->is_reloading)
 		return;
 	for (size_t i = 0; i < b->n_servers; i++)
-		if (displaces(srv, b->servers[i]))
+		if (server_displaces(srv, b->servers[i]))
 			servers_close(s, b->servers[i], CLOSE_ALL);
 }
 
@@ -108,7 +107,7 @@ static bool is_displaced(const struct server *other)
 	for (size_t i = 0; b->conf->on_primary_up == ON_GONE_CLOSE && i < b->n_servers; i++) {
 		const struct server *srv = b->servers[i];
 
-		if (displaces(srv, other) && server_is_usable(srv) &&
+		if (server_displaces(srv, other) && server_is_usable(srv) &&
 			(srv->has_result || !srv->checks_enabled))
 			return true;
 	}

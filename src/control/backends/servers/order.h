@@ -16,6 +16,9 @@ uint64_t backend_last_addition(const struct backend *b);
 /* Sorts the servers, and numbers them as a start does. */
 void backend_renumber(struct backend *b);
 
+/* Tests whether new clients reach `other` only while `srv` is unusable. */
+bool server_displaces(const struct server *srv, const struct server *other);
+
 /* Applies on_primary_up after `srv` may have become usable. */
 void servers_close_backups(struct servers *s, const struct server *srv);
 

@@ -1,9 +1,10 @@
 #include "control/backends/servers/skipping.h"
 
+#include "control/backends/servers/order.h"
 #include "control/backends/servers/table_internal.h"
 
 /* Equal servers pass at about the same time. A start waits for them all, so that the first clients follow
- * `balance` and `backup`, and not the quickest check. */
+ * `balance`, and not the quickest check. A server that is preferred to those that passed gets more time. */
 enum { EQUAL_SERVERS_MS = 100 };
 
 static bool applies_to(const struct backend *b)
@@ -115,18 +116,25 @@ void servers_close_tried(struct servers *s, struct server *srv, struct mono now)
 
 static bool awaits_first_checks(const struct backend *b, struct mono now)
 {
-	size_t n_unchecked = 0, n_usable = 0;
+	const struct server *best = NULL;
+	size_t n_awaited = 0, n_usable = 0;
 
 	for (size_t i = 0; i < b->n_servers; i++) {
 		const struct server *srv = b->servers[i];
 
 		if (is_checked_and_usable(srv) &&
-			mono_reached(now, mono_add_ms(srv->passed_at, EQUAL_SERVERS_MS)))
-			return false;
-		n_usable += server_is_usable(srv);
-		n_unchecked += server_is_usable(srv) && !srv->has_result;
+			mono_reached(now, mono_add_ms(srv->passed_at, EQUAL_SERVERS_MS)) &&
+			(!best || server_displaces(srv, best)))
+			best = srv;
 	}
-	return n_unchecked > 0 && n_usable > 1;
+	for (size_t i = 0; i < b->n_servers; i++) {
+		const struct server *srv = b->servers[i];
+
+		n_usable += server_is_usable(srv);
+		n_awaited += server_is_usable(srv) && !srv->has_result &&
+			     (!best || server_displaces(srv, best));
+	}
+	return n_awaited > 0 && n_usable > 1;
 }
 
 bool servers_await_first_checks(const struct servers *s, struct mono now)

@@ -1,5 +1,5 @@
 /* Forwards server changes to the subsystems above the server table. */
-#include "control/backends/dns/resolver.h"
+#include "control/backends/dns/verify.h"
 #include "control/backends/health/checks.h"
 #include "control/backends/health/readiness.h"
 #include "control/backends/health/shared_health.h"
@@ -23,6 +23,7 @@ static void on_server_deleted(void *arg, const struct server *s)
 
 	sampler_server_deleted(all->sampler, s);
 	outliers_server_deleted(all->outliers, s);
+	dns_verify_server_deleted(all->resolver, s);
 }
 
 static void on_server_added(void *arg, struct server *s)

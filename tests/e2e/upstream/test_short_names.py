@@ -283,6 +283,46 @@ def test_no_request_reaches_the_successor_of_a_stopped_container(dns, node, fail
     assert set(visit(node, 0.2)) <= {502, 503}
 
 
+@contextlib.contextmanager
+def stalled_connect(node, address):
+    """Yields a request whose connect to a full listen queue completes after the block, if its SYN is repeated."""
+    def is_connecting():
+        rows = [line.split() for line in Path("/proc/thread-self/net/tcp").read_text().splitlines()]
+        return any(row[2].endswith(":0050") and row[3] == "02" for row in rows)
+
+    with (socket.create_server((address, 80), backlog=0) as listener, socket.create_connection((address, 80)),
+          concurrent.futures.ThreadPoolExecutor() as pool):
+        request = pool.submit(node.get, "public.test")
+        wait_until(is_connecting, what="the connect")
+        yield request
+        listener.settimeout(10 * SLOW)
+        listener.accept()[0].close()
+        with listener.accept()[0] as connection, contextlib.suppress(ConnectionResetError):
+            if connection.recv(9999):
+                connection.sendall(b"HTTP/1.0 200 OK\r\n\r\nstalled")
+
+
+def test_reload_that_renames_the_backend_drops_no_connecting_request(dns, node):
+    node.launch(DOCKER, min_ttl="10m")
+    node.app.end()
+    with stalled_connect(node, ONE) as request:
+        node.conf.write_text(node.conf.read_text().replace('"app"', '"web"'))
+        assert node.ctl("reload").returncode == 0
+    assert request.result() == "stalled"
+
+
+def test_connecting_request_does_not_reach_the_successor_of_a_removed_replica(dns, node):
+    node.serve(TWO, "second")
+    dns.names = {"app": [ONE, TWO]}
+    node.launch(DOCKER, max_ttl="1s")
+    node.expect("second")  # so the first replica is next
+    node.app.end()
+    with stalled_connect(node, ONE) as request:
+        dns.names = {"admin": [ONE], "app": [TWO]}
+        wait_until(lambda: ONE not in node.ctl("show", "stat").stdout, what="the replica to go")
+    assert request.result() == "second"
+
+
 @pytest.fixture
 def dockerd(tmp_path):
     """Yields the engine, and a node on its network. The nameserver to which Docker forwards never responds."""

@@ -28,16 +28,20 @@ static bool is_container(const struct resolver *r, const struct server *s)
 	return server_uses_dns(s) && resolver_find(r, s->initial.host.lookup)->is_container;
 }
 
+/* Does nothing if the server no longer needs checks. */
 static void set_verdict(const struct resolver *r, uint32_t id, uint32_t key,
 	enum address_verdict verdict, uint64_t ms)
 {
 	const struct address_check check = {verdict, key, mono_add_ms(mono_now(), ms)};
 
-	atomic_store(&r->deps.load->address_checks[id], address_check_pack(check));
+	if (atomic_load(&r->deps.load->address_checks[id]) != 0)
+		atomic_store(&r->deps.load->address_checks[id], address_check_pack(check));
 }
 
 void dns_verify_update(const struct resolver *r, const struct servers *servers)
 {
+	const struct address_check expired = {.verdict = ADDRESS_USABLE};
+
 	for (uint32_t id = 0; id < servers_ids(servers); id++) {
 		const struct server *s = servers_by_id(servers, id);
 		_Atomic uint64_t *word = &r->deps.load->address_checks[id];
@@ -45,10 +49,24 @@ void dns_verify_update(const struct resolver *r, const struct servers *servers)
 		if (!s || is_container(r, s) == (atomic_load(word) != 0))
 			continue;
 		if (is_container(r, s))
-			set_verdict(r, id, 0, ADDRESS_USABLE, 0);
+			atomic_store(word, address_check_pack(expired));
 		else
 			atomic_store(word, 0);
 	}
+}
+
+static bool has_address(const struct dns_name *name, const struct addr *a)
+{
+	for (size_t i = 0; i < dns_name_usable(name); i++)
+		if (addr_ip_eq(&name->answer.records[i].addr, a))
+			return !dns_name_drops(name, a);
+	return false;
+}
+
+void dns_verify_server_deleted(const struct resolver *r, const struct server *s)
+{
+	if (!is_container(r, s) || has_address(resolver_find(r, s->initial.host.lookup), &s->addr))
+		atomic_store(&r->deps.load->address_checks[s->id], 0);
 }
 
 static void free_verification(struct verification *v)

@@ -9,6 +9,10 @@
 /* Tells the workers which servers need checks. Call after dns_apply_servers(). */
 void dns_verify_update(const struct resolver *r, const struct servers *servers);
 
+/* Ends the checks for a server that is deleted although its name still has the address. A request that is
+ * connecting to it may have lost its backend in a reload, and could then not be retried. */
+void dns_verify_server_deleted(const struct resolver *r, const struct server *s);
+
 /* Handles WORKER_EVENT_CHECK_ADDRESS for the server with this id, which may have moved or be deleted. */
 void dns_verify(struct resolver *r, const struct servers *servers, uint32_t id, uint32_t key);
 

@@ -342,7 +342,7 @@ static const char *place_of(struct config_reader *r, const config_t *parsed, con
 }
 
 /* Lowers the default connection limit to fit the hard descriptor limit, to which the daemon raises its own. */
-static void fit_connections(struct config_limits *limits, unsigned descriptors_each)
+static void fit_connections(struct config_limits *limits, unsigned descriptors_each, uint32_t least)
 {
 	struct rlimit files;
 	rlim_t fit;
@@ -350,7 +350,7 @@ static void fit_connections(struct config_limits *limits, unsigned descriptors_e
 	if (getrlimit(RLIMIT_NOFILE, &files) < 0)
 		return;
 	fit = (files.rlim_max - MIN(files.rlim_max, CONFIG_SPARE_DESCRIPTORS)) / descriptors_each;
-	limits->connections = (uint32_t)MIN(limits->connections, MAX(fit, CONFIG_FEW_CONNECTIONS));
+	limits->connections = (uint32_t)MIN(limits->connections, MAX(fit, least));
 }
 
 /* Sets the defaults for an ordinary user. A file that sets `user` describes a system service, and
@@ -363,7 +363,7 @@ static void set_user_defaults(struct config *c, const config_t *parsed)
 		c->state_dir = paths_user_state_dir();
 	if (paths_user_socket() && !config_lookup(parsed, "status.socket")) {
 		c->status.socket = paths_user_socket();
-		fit_connections(&c->limits, 2);
+		fit_connections(&c->limits, 2, 1);
 	}
 }
 
@@ -374,7 +374,7 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 
 	c->limits.has_default_connections = !config_lookup(parsed, "limits.connections");
 	/* An idle client needs one descriptor. Counting two would keep visitors out while half are free. */
-	fit_connections(&c->limits, 1);
+	fit_connections(&c->limits, 1, CONFIG_FEW_CONNECTIONS);
 	config_refuse_masks(r, root);
 	config_expand_short_forms(r, config_root_setting(parsed));
 	config_declare_discovered(r, config_root_setting(parsed));

@@ -10,7 +10,7 @@
 /* The top level of the schema. It fills a struct config. */
 extern const struct config_key config_keys[];
 
-/* The default of limits.connections follows the descriptor limit within this range. */
+/* The default of limits.connections follows the descriptor limit within this range, or lower without root. */
 enum { CONFIG_FEW_CONNECTIONS = 1000, CONFIG_DEFAULT_CONNECTIONS = 100000 };
 
 /* File descriptors needed in addition to two per connection: listeners, health checks and files. */

@@ -27,7 +27,9 @@ static inline size_t daemon_descriptors_for(uint32_t connections)
 /* Returns the number of connections for which a lack of descriptors is reported. */
 static inline uint32_t daemon_connections_needed(const struct config *c)
 {
-	return c->limits.has_default_connections ? CONFIG_FEW_CONNECTIONS : c->limits.connections;
+	return c->limits.has_default_connections && c->limits.connections > CONFIG_FEW_CONNECTIONS
+		       ? CONFIG_FEW_CONNECTIONS
+		       : c->limits.connections;
 }
 
 #endif

@@ -25,7 +25,7 @@ class Host:
     """Private network and mount namespaces with an empty /run, /var/lib and /tmp."""
 
     def __init__(self, pid):
-        self.pid, self.daemons, self.env = pid, [], {}
+        self.pid, self.daemons, self.env, self.descriptors = pid, [], {}, 4096
         for name in ("aegislb", "aegisctl"):
             shutil.copyfile(os.environ[name.upper()], self.path(f"/tmp/{name}"))
             self.path(f"/tmp/{name}").chmod(0o755)
@@ -46,7 +46,7 @@ class Host:
         self.path("/tmp/conf").chmod(0o644)
 
     def command(self, name, *args):
-        return ["prlimit", "--nofile=4096", "nsenter", f"-t{self.pid}", "-m", "-n", f"-S{UID}", f"-G{UID}",
+        return ["prlimit", f"--nofile={self.descriptors}", "nsenter", f"-t{self.pid}", "-m", "-n", f"-S{UID}", f"-G{UID}",
                 "env", "-i", *(f"{k}={v}" for k, v in self.env.items()), f"/tmp/{name}", *args]
 
     def run(self, *args):
@@ -116,6 +116,12 @@ def test_upgrade_keeps_the_socket(host):
         assert f"Pid: {pid}\n" in host.ctl("show", "info")
     finally:
         os.kill(pid, signal.SIGKILL)
+
+
+def test_small_descriptor_limit_gives_no_warning(host):
+    host.descriptors = 1024
+    assert "descriptors" not in host.start()
+    assert "Maxconn: 384" in host.ctl("show", "info")
 
 
 def test_service_user_keeps_the_system_defaults(host):

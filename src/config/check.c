@@ -1,6 +1,6 @@
 #include "config/check.h"
 
-#include "config/advice.h"
+#include "config/advice/advice.h"
 #include "config/middleware/group.h"
 #include "config/reader/misspelt.h"
 #include "config/routing/check.h"

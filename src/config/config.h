@@ -286,7 +286,7 @@ struct config_discovery {
 	const char *socket;		    /* of the Docker Engine; NULL: discovery is off */
 	const char *entrypoint;		    /* the listener that gets their routes */
 	const char *known;		    /* the discovered services at load time; "": none */
-	const struct config_docker *docker; /* the other settings: config/discovery.h */
+	const struct config_docker *docker; /* the other settings: config/discovered/discovery.h */
 	const char *limit;   /* describes a limit that has kept services out, or is NULL */
 	bool is_unconfirmed; /* see config_withhold_discovered() */
 };

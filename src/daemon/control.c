@@ -1,6 +1,6 @@
 #include "daemon/control_internal.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/backends/health/shared_health.h"
 #include "control/backends/servers/servers.h"
 #include "control/backends/servers/skipping.h"

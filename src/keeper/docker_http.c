@@ -1,6 +1,6 @@
 #include "keeper/docker_http.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "http/bytes.h"
 #include "http/flow.h"
 #include "http/get.h"

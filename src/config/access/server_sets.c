@@ -1,6 +1,6 @@
 #include "config/access/server_sets.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "config/reader/index.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* The parts of config/advice.h that have files of their own. `s` is the setting that a struct was read from. */
+/* The parts of config/advice/advice.h that have files of their own. `s` is the setting that a struct was read from. */
 #ifndef CONFIG_ADVICE_PARTS_H
 #define CONFIG_ADVICE_PARTS_H
 

@@ -14,7 +14,7 @@
 #ifndef CONFIG_DISCOVERED_INTERNAL_H
 #define CONFIG_DISCOVERED_INTERNAL_H
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 
 /* The state of merging the discovered text, which `own` reads, into a configuration. */
 struct adding {

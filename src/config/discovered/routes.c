@@ -1,7 +1,7 @@
 /* Adds discovered routes to a listener. */
 #include "config-build.h"
 
-#include "config/advice.h"
+#include "config/advice/advice.h"
 #include "config/discovered/internal.h"
 #include "config/middleware/settings.h"
 #include "config/reader/parse.h"

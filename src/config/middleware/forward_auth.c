@@ -1,7 +1,7 @@
 /* Describes `forward_auth`. The service is reached through a backend, which gives it name resolution,
  * TLS, health checks, pooled connections and statistics. */
 #include "base/redact.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "config/middleware/internal.h"
 #include "config/schema/backend.h"
 #include "config/schema/dns.h"

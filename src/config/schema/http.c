@@ -1,7 +1,7 @@
 /* Reads an HTTP listener and its routes. */
 #include "config/schema/groups.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "config/forms/redirect.h"
 #include "config/middleware/group.h"
 #include "config/reader/misspelt.h"

@@ -2,9 +2,9 @@
 #ifndef CONFIG_SCHEMA_LISTENER_H
 #define CONFIG_SCHEMA_LISTENER_H
 
+#include "config/forms/short_forms.h"
 #include "config/schema/address.h"
 #include "config/schema/transport.h"
-#include "config/short_forms.h"
 
 #define CONFIG_LISTENERS_EXPECTED "a list of listeners"
 

@@ -3,7 +3,7 @@
 #include "config/shared/source.h"
 
 #include "config/access/removed_rules.h"
-#include "config/advice.h"
+#include "config/advice/advice.h"
 #include "config/lease.h"
 #include "config/reader/parse.h"
 #include "config/shared/local_keys.h"

@@ -1,6 +1,6 @@
 /* Reports the problems of the machine around the daemon: its user, its files and BIRD. */
 #include "base/code_lock.h"
-#include "config/advice.h"
+#include "config/advice/advice.h"
 #include "control/core/file_poller.h"
 #include "control/core/storage/storage.h"
 #include "control/lifecycle/reload.h"

@@ -1,6 +1,6 @@
 #include "data/proxy/sticky.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "data/http/origin.h"
 #include "data/http/sticky_cookies.h"
 #include "data/proxy/context.h"

@@ -1,7 +1,7 @@
 /* Compares a container's router with a route of the file that takes its requests. */
 #include "explain/access/internal.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "runtime/access/added.h"
 #include "runtime/access/routers.h"
 

@@ -3,7 +3,7 @@
 #include "configs.h"
 
 #include "base/bug.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "config/load.h"
 #include "machine.h"
 #include "oracle.h"

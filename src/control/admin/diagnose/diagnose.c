@@ -1,7 +1,7 @@
 /* `diagnose NAME[/PATH]`: checks each step from the VIP to the servers and reports its findings. */
 #include "control/admin/diagnose/internal.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "config/middleware/type.h"
 #include "control/backends/servers/servers.h"
 #include "control/cluster/vip_remote.h"

@@ -1,7 +1,7 @@
 /* Finds out for `diagnose` where the name resolves. It never connects to those addresses. */
 #include "control/admin/diagnose/internal.h"
 
-#include "config/advice.h"
+#include "config/advice/advice.h"
 #include "control/backends/dns/lookup.h"
 #include "control/cluster/vip_remote.h"
 #include "control/core/process.h"

@@ -1,6 +1,6 @@
 #include "control/backends/health/checks.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "config/handshake.h"
 #include "control/backends/health/probe.h"
 #include "control/backends/health/readiness.h"

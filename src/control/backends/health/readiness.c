@@ -1,6 +1,6 @@
 #include "control/backends/health/readiness.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/backends/health/checks.h"
 #include "control/backends/health/port_probe.h"
 #include "control/backends/health/probe.h"

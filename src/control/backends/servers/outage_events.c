@@ -1,6 +1,6 @@
 #include "control/backends/servers/outage_events.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/backends/servers/skipping.h"
 #include "control/backends/servers/table_internal.h"
 #include "explain/forwarding.h"

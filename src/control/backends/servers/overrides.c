@@ -1,7 +1,7 @@
 #include "control/backends/servers/overrides.h"
 
 #include "base/array.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/backends/servers/args.h"
 #include "control/backends/servers/order.h"
 #include "control/backends/servers/overrides_internal.h"

@@ -1,6 +1,6 @@
 #include "control/backends/servers/reload.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/backends/servers/order.h"
 #include "control/backends/servers/override_item.h"
 #include "control/backends/servers/resolved.h"

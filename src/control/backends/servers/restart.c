@@ -1,6 +1,6 @@
 #include "control/backends/servers/restart.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/backends/servers/table_internal.h"
 
 enum {

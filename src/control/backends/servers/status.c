@@ -1,6 +1,6 @@
 #include "control/backends/servers/servers.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "paths/folder.h"
 #include "tls/client_error.h"
 

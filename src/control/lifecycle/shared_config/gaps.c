@@ -2,7 +2,7 @@
  * without a certificate, and settings that wait for a restart. */
 #include "control/lifecycle/shared_config/internal.h"
 
-#include "config/advice.h"
+#include "config/advice/advice.h"
 #include "control/failover/mirror/host.h"
 #include "control/security/certs/certificates.h"
 #include "rollout/warning_text.h"

@@ -1,7 +1,7 @@
 #include "control/lifecycle/shared_config/host_pairs.h"
 
 #include "base/hostname.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 
 #include <stdio.h>
 #include <stdlib.h>

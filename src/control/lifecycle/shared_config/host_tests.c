@@ -1,7 +1,7 @@
 #include "control/lifecycle/shared_config/host_tests.h"
 
 #include "base/hostname.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "config/routing/addr_set.h"
 #include "config/routing/nodes.h"
 #include "control/backends/servers/servers.h"

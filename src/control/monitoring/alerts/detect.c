@@ -1,6 +1,6 @@
 /* Turns the list of problems into conditions. Backends, servers, members and VIPs have alerts with
  * their own names and delays, and recover only on positive evidence. */
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/backends/servers/restart.h"
 #include "control/cluster/vip_remote.h"
 #include "control/monitoring/alerts/internal.h"

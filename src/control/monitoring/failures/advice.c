@@ -1,6 +1,6 @@
 #include "control/monitoring/failures/advice.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "net/unix_addr.h"
 #include "outlier/counts.h"
 

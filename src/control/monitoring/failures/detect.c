@@ -1,6 +1,6 @@
 #include "control/monitoring/failures/detect.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "tls/client.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 #include "control/monitoring/problem_sources/sources.h"
 
 #include "config/check.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "config/reader/units.h"
 #include "control/backends/servers/outage_events.h"
 #include "control/backends/servers/restart.h"

@@ -5,7 +5,7 @@
  * report only applies the current time to its results. */
 #include "control/monitoring/problem_sources/sources.h"
 
-#include "config/advice.h"
+#include "config/advice/advice.h"
 #include "config/schema/certificates.h"
 #include "control/backends/servers/servers.h"
 #include "control/security/acme/problems.h"

@@ -3,7 +3,7 @@
 #include "control/monitoring/problem_sources/sources.h"
 
 #include "base/redact.h"
-#include "config/advice.h"
+#include "config/advice/advice.h"
 #include "config/reader/errors.h"
 #include "config/users.h"
 #include "control/backends/servers/servers.h"

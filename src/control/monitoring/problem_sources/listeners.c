@@ -1,6 +1,6 @@
 #include "control/monitoring/problem_sources/sources.h"
 
-#include "config/advice.h"
+#include "config/advice/advice.h"
 #include "config/quic.h"
 #include "control/security/certs/certificates.h"
 #include "tls/mtls_policy.h"

@@ -2,7 +2,7 @@
  * container's ports and this machine's listening sockets, so no connection is made. */
 #include "control/monitoring/problem_sources/sources.h"
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
 #include "control/monitoring/failures/advice.h"

@@ -1,7 +1,7 @@
 /* Announces what other members need in order to forward requests, and builds the workers' table from
  * their announcements (doc/internals/protocol.md#forwarded-requests). */
 #include "config/digest.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "config/middleware/type.h"
 #include "config/routing/condition_wire.h"
 #include "control/backends/servers/servers.h"

@@ -1,7 +1,7 @@
 #include "control/routing/announcements/protected.h"
 
 #include "base/fnv.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/cluster/identity.h"
 #include "control/core/problems/problems.h"
 #include "control/core/process.h"

@@ -9,7 +9,7 @@
 #define CONTROL_ROUTING_DISCOVERY_CONTAINERS_H
 
 #include "base/arena.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "config/reader/index.h"
 #include "control/routing/discovery/table.h"
 #include "runtime/failure.h"
@@ -33,7 +33,8 @@ struct containers_route {
 	bool protects;		/* its middleware has an access rule, or may have one */
 	int line;		/* in the text */
 	const char *middleware; /* that part of `then` for an HTTP router, or NULL */
-	const char *away;	/* why it keeps only its middleware (config/discovery.h), or NULL */
+	const char *
+		away; /* why it keeps only its middleware (config/discovered/discovery.h), or NULL */
 	/* The backends whose restart would interrupt the route, and its middleware. */
 	struct traefik_list needs, middleware_needs;
 	const char *nodes; /* with either: the quoted list of aegislb.nodes, or NULL */
@@ -82,7 +83,7 @@ struct containers {
 	json_t *saved;		       /* see removed.h */
 	json_t *empty_backends; /* the set of those that containers have left without a server */
 	bool is_uninspected;	/* a socket proxy withheld what Podman's list lacks */
-	char *text;		/* for config/discovery.h; the same services give the same text */
+	char *text; /* for config/discovered/discovery.h; the same services give the same text */
 };
 
 /* Reads the response to GET /containers/json. Returns NULL if `list` is not an array or memory is short.

@@ -1,4 +1,4 @@
-/* Formats the table as the text that config/discovery.h reads. */
+/* Formats the table as the text that config/discovered/discovery.h reads. */
 #include "control/routing/discovery/containers.h"
 
 #include "config/schema/listener.h"

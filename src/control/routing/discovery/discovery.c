@@ -2,7 +2,7 @@
 
 #include "base/bug.h"
 #include "base/mono.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/core/store/store.h"
 #include "control/core/thread.h"
 #include "control/core/timer.h"

@@ -1,5 +1,5 @@
 /* Docker service discovery. Lists the containers after each burst of Docker events, turns their labels into
- * configuration text (config/discovery.h) and requests a reload if that text changed. The text is saved in state_dir.
+ * configuration text (config/discovered/discovery.h) and requests a reload if that text changed. The text is saved in state_dir.
  * A hot upgrade serves it as it is. A restart keeps its routes and access rules, but waits for Docker to name the addresses.
  *
  * table.h explains the life of a container. This module talks to the engine, and decides when to list and to reload. */

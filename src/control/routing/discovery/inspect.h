@@ -4,7 +4,7 @@
 #ifndef CONTROL_ROUTING_DISCOVERY_INSPECT_H
 #define CONTROL_ROUTING_DISCOVERY_INSPECT_H
 
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/routing/discovery/engine/docker.h"
 
 #include <jansson.h>

@@ -2,7 +2,7 @@
 #include "control/routing/discovery/internal.h"
 
 #include "config/access/table.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/backends/servers/outage_events.h"
 #include "control/routing/discovery/hints.h"
 #include "control/routing/discovery/outages.h"

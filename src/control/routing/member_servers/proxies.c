@@ -2,7 +2,7 @@
 
 #include "base/wire.h"
 #include "config/check.h"
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/problems/problems.h"
 #include "control/core/process.h"

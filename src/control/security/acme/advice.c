@@ -3,7 +3,7 @@
 
 #include "control/security/acme/advice.h"
 
-#include "config/advice.h"
+#include "config/advice/advice.h"
 #include "net/local_addr.h"
 #include "wording/acme_errors.h"
 

@@ -1,7 +1,7 @@
 /* Rewrites the short forms of a parsed file into full ones, so that the schema, the checks and the
  * digest know only one form. Invalid settings are left for the schema to report. */
-#ifndef CONFIG_SHORT_FORMS_H
-#define CONFIG_SHORT_FORMS_H
+#ifndef CONFIG_FORMS_SHORT_FORMS_H
+#define CONFIG_FORMS_SHORT_FORMS_H
 
 #include "config/reader/keys.h"
 

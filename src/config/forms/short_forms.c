@@ -1,4 +1,4 @@
-#include "config/short_forms.h"
+#include "config/forms/short_forms.h"
 
 #include "base/fnv.h"
 #include "config/forms/headers.h"

@@ -1,5 +1,5 @@
 /* Valid configurations that get a warning. */
-#include "case.h"
+#include "../case.h"
 
 #include <criterion/criterion.h>
 #include <openssl/pem.h>

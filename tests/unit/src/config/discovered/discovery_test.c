@@ -1,4 +1,4 @@
-#include "case.h"
+#include "../case.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

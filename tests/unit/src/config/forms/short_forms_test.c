@@ -1,5 +1,5 @@
 /* Short forms and default names. The cases use ' for " to stay readable. */
-#include "case.h"
+#include "../case.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Warns about valid settings that probably do not do what the user intended. */
-#ifndef CONFIG_ADVICE_H
-#define CONFIG_ADVICE_H
+#ifndef CONFIG_ADVICE_ADVICE_H
+#define CONFIG_ADVICE_ADVICE_H
 
 #include "config/config.h"
 #include "config/reader/reader.h"

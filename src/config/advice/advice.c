@@ -1,4 +1,4 @@
-#include "config/advice.h"
+#include "config/advice/advice.h"
 
 #include "base/textfile.h"
 #include "config/advice/parts.h"

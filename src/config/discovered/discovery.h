@@ -4,8 +4,8 @@
  * discovered/internal.h). A start, an upgrade, -c and --explain read that file. A reload gets the text from
  * the running process. The configuration file is validated first and its routes take precedence;
  * a discovered entry can never make the load fail. */
-#ifndef CONFIG_DISCOVERY_H
-#define CONFIG_DISCOVERY_H
+#ifndef CONFIG_DISCOVERED_DISCOVERY_H
+#define CONFIG_DISCOVERED_DISCOVERY_H
 
 #include "config/config.h"
 #include "config/reader/keys.h"

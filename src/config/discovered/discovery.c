@@ -1,4 +1,4 @@
-#include "config/discovery.h"
+#include "config/discovered/discovery.h"
 
 #include "base/nearest.h"
 #include "config/middleware/settings.h"

@@ -37,6 +37,7 @@ layers='
 
 	control/backends/outliers
 	control/backends/health control/backends/dns
+	control/backends/probe
 	control/backends/servers
 
 	control/cluster

@@ -1,6 +1,6 @@
 /* The content search of a health check gives the same result however its input is split. */
 #include "base/bug.h"
-#include "control/backends/health/probe_content_internal.h"
+#include "control/backends/probe/probe_content_internal.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
 
 #include "config/discovered/discovery.h"
 #include "config/handshake.h"
-#include "control/backends/health/probe.h"
 #include "control/backends/health/readiness.h"
+#include "control/backends/probe/probe.h"
 #include "control/backends/servers/localhost.h"
 #include "control/core/timer.h"
 #include "log/log.h"

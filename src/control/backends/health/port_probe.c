@@ -1,6 +1,6 @@
 #include "control/backends/health/port_probe.h"
 
-#include "control/backends/health/test_request.h"
+#include "control/backends/probe/test_request.h"
 #include "control/backends/servers/restart.h"
 #include "log/log.h"
 

@@ -3,7 +3,7 @@
 #include "config/discovered/discovery.h"
 #include "control/backends/health/checks.h"
 #include "control/backends/health/port_probe.h"
-#include "control/backends/health/probe.h"
+#include "control/backends/probe/probe.h"
 #include "control/backends/servers/localhost.h"
 #include "control/backends/servers/resolved.h"
 #include "control/backends/servers/restart.h"

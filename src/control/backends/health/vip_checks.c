@@ -1,6 +1,6 @@
 #include "control/backends/health/vip_checks.h"
 
-#include "control/backends/health/probe.h"
+#include "control/backends/probe/probe.h"
 
 #include <stdio.h>
 #include <stdlib.h>

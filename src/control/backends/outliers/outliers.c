@@ -1,8 +1,8 @@
 #include "control/backends/outliers/outliers.h"
 
 #include "base/list.h"
-#include "control/backends/health/test_request.h"
 #include "control/backends/outliers/internal.h"
+#include "control/backends/probe/test_request.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "log/log.h"

@@ -3,7 +3,7 @@
 #ifndef CONTROL_MONITORING_FAILURES_DETECT_H
 #define CONTROL_MONITORING_FAILURES_DETECT_H
 
-#include "control/backends/health/test_request.h"
+#include "control/backends/probe/test_request.h"
 #include "textbuf/textbuf.h"
 
 struct detection;

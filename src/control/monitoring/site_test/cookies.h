@@ -3,7 +3,7 @@
 #ifndef CONTROL_MONITORING_SITE_TEST_COOKIES_H
 #define CONTROL_MONITORING_SITE_TEST_COOKIES_H
 
-#include "control/backends/health/probe_record.h"
+#include "control/backends/probe/probe_record.h"
 #include "http/cookie.h"
 #include "url/url.h"
 

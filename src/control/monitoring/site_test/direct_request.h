@@ -3,7 +3,7 @@
 #ifndef CONTROL_MONITORING_SITE_TEST_DIRECT_REQUEST_H
 #define CONTROL_MONITORING_SITE_TEST_DIRECT_REQUEST_H
 
-#include "control/backends/health/test_request.h"
+#include "control/backends/probe/test_request.h"
 #include "control/monitoring/site_test/page.h"
 
 /* What a request leaves out of the configuration. */

@@ -4,7 +4,7 @@
 #ifndef CONTROL_MONITORING_SITE_TEST_SITE_TEST_H
 #define CONTROL_MONITORING_SITE_TEST_SITE_TEST_H
 
-#include "control/backends/health/test_request.h"
+#include "control/backends/probe/test_request.h"
 #include "control/monitoring/failures/certainty.h"
 #include "control/monitoring/failures/failures.h"
 #include "control/monitoring/site_test/symptom.h"

@@ -3,7 +3,7 @@
 #ifndef CONTROL_MONITORING_SITE_TEST_SYMPTOM_H
 #define CONTROL_MONITORING_SITE_TEST_SYMPTOM_H
 
-#include "control/backends/health/probe_record.h"
+#include "control/backends/probe/probe_record.h"
 #include "control/monitoring/site_test/page.h"
 
 enum symptom_kind {

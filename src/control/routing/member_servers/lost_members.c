@@ -1,7 +1,7 @@
 #include "control/routing/member_servers/lost_members.h"
 
 #include "control/backends/health/checks.h"
-#include "control/backends/health/probe.h"
+#include "control/backends/probe/probe.h"
 #include "control/cluster/cluster.h"
 #include "control/core/workers/workers.h"
 #include "control/routing/announcements/binds.h"

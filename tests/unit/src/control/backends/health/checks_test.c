@@ -1,6 +1,6 @@
 #include "control/backends/health/checks.h"
 
-#include "control/backends/health/probe_plan.h"
+#include "control/backends/probe/probe_plan.h"
 #include "runtime/snapshot.h"
 
 #include <criterion/criterion.h>

@@ -1,11 +1,11 @@
 /* One non-blocking health check: connect, PROXY header, TLS handshake, request and response,
  * as far as the plan requires, under one timeout. Afterwards the probe drains the
  * connection for up to a second to avoid a reset. */
-#ifndef CONTROL_BACKENDS_HEALTH_PROBE_H
-#define CONTROL_BACKENDS_HEALTH_PROBE_H
+#ifndef CONTROL_BACKENDS_PROBE_PROBE_H
+#define CONTROL_BACKENDS_PROBE_PROBE_H
 
-#include "control/backends/health/probe_plan.h"
-#include "control/backends/health/probe_record.h"
+#include "control/backends/probe/probe_plan.h"
+#include "control/backends/probe/probe_record.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/child.h"
 

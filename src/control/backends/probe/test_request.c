@@ -1,9 +1,9 @@
 #include "config-build.h"
 
-#include "control/backends/health/test_request.h"
+#include "control/backends/probe/test_request.h"
 
 #include "config/middleware/type.h"
-#include "control/backends/health/probe.h"
+#include "control/backends/probe/probe.h"
 #include "net/local_addr.h"
 #include "runtime/failure.h"
 #include "textbuf/textbuf.h"

@@ -1,6 +1,6 @@
-#include "control/backends/health/probe_record.h"
+#include "control/backends/probe/probe_record.h"
 
-#include "control/backends/health/probe_io_internal.h"
+#include "control/backends/probe/probe_io_internal.h"
 #include "http/bytes.h"
 #include "http/chunked.h"
 #include "http/head.h"

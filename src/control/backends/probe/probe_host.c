@@ -1,7 +1,7 @@
 /* Chooses the Host header of an HTTP check without health.host. The check's page may be on the site's
  * virtual host, or on the default one, which gets the server's own name or address. Either may pass.
  * But once the site has passed it decides alone, or a default page would hide a dead application. */
-#include "control/backends/health/probe_io_internal.h"
+#include "control/backends/probe/probe_io_internal.h"
 
 #include "base/fnv.h"
 #include "tls/client.h"

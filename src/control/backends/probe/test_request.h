@@ -1,10 +1,10 @@
 /* One request to a server's service port, or to a listener of this node, for outlier detection,
  * restart_wait, `diagnose` and `apply`. It runs on the probe of the health checks, but its result does
  * not count towards a server's health. */
-#ifndef CONTROL_BACKENDS_HEALTH_TEST_REQUEST_H
-#define CONTROL_BACKENDS_HEALTH_TEST_REQUEST_H
+#ifndef CONTROL_BACKENDS_PROBE_TEST_REQUEST_H
+#define CONTROL_BACKENDS_PROBE_TEST_REQUEST_H
 
-#include "control/backends/health/probe_record.h"
+#include "control/backends/probe/probe_record.h"
 
 #include <event2/event.h>
 

@@ -1,6 +1,6 @@
 /* Searches the start of a response for the content that a health check expects. */
-#ifndef CONTROL_BACKENDS_HEALTH_PROBE_CONTENT_INTERNAL_H
-#define CONTROL_BACKENDS_HEALTH_PROBE_CONTENT_INTERNAL_H
+#ifndef CONTROL_BACKENDS_PROBE_PROBE_CONTENT_INTERNAL_H
+#define CONTROL_BACKENDS_PROBE_PROBE_CONTENT_INTERNAL_H
 
 #include "http/body.h"
 #include "http/chunked.h"

@@ -1,6 +1,6 @@
 #include "config-build.h"
 
-#include "control/backends/health/probe_content_internal.h"
+#include "control/backends/probe/probe_content_internal.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
-#include "control/backends/health/probe.h"
+#include "control/backends/probe/probe.h"
 
 #include "base/bug.h"
 #include "config/handshake.h"
-#include "control/backends/health/probe_io_internal.h"
+#include "control/backends/probe/probe_io_internal.h"
 #include "control/core/timer.h"
 #include "net/stream.h"
 #include "net/unix_addr.h"

@@ -1,4 +1,4 @@
-#include "control/backends/health/probe_h2c_internal.h"
+#include "control/backends/probe/probe_h2c_internal.h"
 
 #include "runtime/http2_option.h"
 

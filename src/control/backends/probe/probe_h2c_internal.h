@@ -1,9 +1,9 @@
 /* One HTTP/2 request through libnghttp2. The caller does the I/O. */
-#ifndef CONTROL_BACKENDS_HEALTH_PROBE_H2C_INTERNAL_H
-#define CONTROL_BACKENDS_HEALTH_PROBE_H2C_INTERNAL_H
+#ifndef CONTROL_BACKENDS_PROBE_PROBE_H2C_INTERNAL_H
+#define CONTROL_BACKENDS_PROBE_PROBE_H2C_INTERNAL_H
 
-#include "control/backends/health/probe_content_internal.h"
-#include "control/backends/health/probe_plan.h"
+#include "control/backends/probe/probe_content_internal.h"
+#include "control/backends/probe/probe_plan.h"
 
 struct probe_h2c;
 

@@ -1,7 +1,7 @@
 /* What a probe saw on one connection, for callers that explain a failure. A probe with a record does
  * not judge the reply. It keeps the start of whatever arrives, even if that is not HTTP. */
-#ifndef CONTROL_BACKENDS_HEALTH_PROBE_RECORD_H
-#define CONTROL_BACKENDS_HEALTH_PROBE_RECORD_H
+#ifndef CONTROL_BACKENDS_PROBE_PROBE_RECORD_H
+#define CONTROL_BACKENDS_PROBE_PROBE_RECORD_H
 
 #include "control/backends/servers/servers.h"
 #include "textbuf/textbuf.h"

@@ -1,4 +1,4 @@
-#include "control/backends/health/probe_io_internal.h"
+#include "control/backends/probe/probe_io_internal.h"
 
 #include "tls/client_error.h"
 

@@ -1,6 +1,6 @@
 /* The check settings of one backend, shared by all its probes. */
-#ifndef CONTROL_BACKENDS_HEALTH_PROBE_PLAN_H
-#define CONTROL_BACKENDS_HEALTH_PROBE_PLAN_H
+#ifndef CONTROL_BACKENDS_PROBE_PROBE_PLAN_H
+#define CONTROL_BACKENDS_PROBE_PROBE_PLAN_H
 
 #include "config/config.h"
 #include "runtime/proxy_trust.h"

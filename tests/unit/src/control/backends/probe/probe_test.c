@@ -1,6 +1,6 @@
 /* Runs probes against servers on loopback, one for each way a check can end. Each server is a
  * thread, and every case fails after CASE_MS. Prints TAP. */
-#include "control/backends/health/probe.h"
+#include "control/backends/probe/probe.h"
 
 #include "base/textfile.h"
 #include "probe_server.h"

@@ -1,9 +1,9 @@
 /* Probe state and I/O, plain or TLS. SIGPIPE must be ignored. */
-#ifndef CONTROL_BACKENDS_HEALTH_PROBE_IO_INTERNAL_H
-#define CONTROL_BACKENDS_HEALTH_PROBE_IO_INTERNAL_H
+#ifndef CONTROL_BACKENDS_PROBE_PROBE_IO_INTERNAL_H
+#define CONTROL_BACKENDS_PROBE_PROBE_IO_INTERNAL_H
 
-#include "control/backends/health/probe.h"
-#include "control/backends/health/probe_h2c_internal.h"
+#include "control/backends/probe/probe.h"
+#include "control/backends/probe/probe_h2c_internal.h"
 #include "control/core/child.h"
 #include "health/mysql.h"
 

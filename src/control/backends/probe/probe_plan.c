@@ -1,6 +1,6 @@
 #include "config-build.h"
 
-#include "control/backends/health/probe_plan.h"
+#include "control/backends/probe/probe_plan.h"
 
 #include "base/wire.h"
 #include "http/get.h"

@@ -1,6 +1,6 @@
-/* control/monitoring/exchanges/record: a member's entries are valid, and can be written again. */
+/* control/monitoring/broken_hosts/record: a member's entries are valid, and can be written again. */
 #include "base/bug.h"
-#include "control/monitoring/exchanges/record.h"
+#include "control/monitoring/broken_hosts/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -48,7 +48,7 @@
 	ROW(checks) \
 	ROW(readiness) \
 	ROW(outliers) \
-	ROW(exchanges) \
+	ROW(broken_hosts) \
 	/* From here on, changes to servers reach the rows above. */ \
 	ROW(server_events) \
 	/* A second instance must fail on the status socket before it can remove the first one's VIPs. */ \

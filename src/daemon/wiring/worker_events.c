@@ -14,7 +14,7 @@
 #include "control/failover/vip/vip.h"
 #include "control/lifecycle/reload.h"
 #include "control/lifecycle/stop.h"
-#include "control/monitoring/exchanges/exchanges.h"
+#include "control/monitoring/broken_hosts/broken_hosts.h"
 #include "control/monitoring/failures/failures.h"
 #include "control/security/bans/auto_bans.h"
 #include "control/security/limits/shared_limits.h"
@@ -67,10 +67,10 @@ static void dispatch(const struct subsystems *s, struct worker_event *r, struct 
 		break;
 	case WORKER_EVENT_FAILED_REQUESTS:
 		failures_on_report(s->failures, r->items.failed, r->n);
-		exchanges_on_failures(s->exchanges, r->items.failed, r->n);
+		broken_hosts_on_failures(s->broken_hosts, r->items.failed, r->n);
 		break;
 	case WORKER_EVENT_SAMPLES:
-		exchanges_on_samples(s->exchanges, r->items.samples, r->n);
+		broken_hosts_on_samples(s->broken_hosts, r->items.samples, r->n);
 		break;
 	case WORKER_EVENT_REDIS:
 		workers_on_redis(s->workers, r);

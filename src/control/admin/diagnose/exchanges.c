@@ -1,7 +1,7 @@
 /* The part of `diagnose` that selects and lists what visitors have recently got. */
 #include "control/admin/diagnose/internal.h"
 
-#include "control/monitoring/exchanges/exchanges.h"
+#include "control/monitoring/broken_hosts/broken_hosts.h"
 
 #include <inttypes.h>
 
@@ -20,7 +20,7 @@ bool diagnose_is_current(struct command *cmd, uint64_t then_ms, uint32_t generat
 
 const struct site *diagnose_next_site(struct command *cmd, const struct diagnosis *d, size_t *at)
 {
-	const struct exchange_table *t = exchanges_table(cmd->deps->exchanges);
+	const struct exchange_table *t = broken_hosts_table(cmd->deps->broken_hosts);
 
 	while (*at < t->n) {
 		const struct site *site = t->sites[(*at)++];

@@ -4,7 +4,7 @@
 
 #include "control/admin/diagnose/internal.h"
 
-#include "control/monitoring/exchanges/exchanges.h"
+#include "control/monitoring/broken_hosts/broken_hosts.h"
 
 enum { ALL_SYMPTOMS = ~0 };
 
@@ -60,7 +60,7 @@ static void follow_trial(struct command *cmd, struct diagnosis *d, struct trial 
 		.response = test_request_result(t->request),
 		.examines = ALL_SYMPTOMS};
 	const struct site *site =
-		exchange_table_find(exchanges_table(cmd->deps->exchanges), d->normal, "");
+		exchange_table_find(broken_hosts_table(cmd->deps->broken_hosts), d->normal, "");
 	unsigned status = setup.response->status;
 	struct followup *f;
 

@@ -4,7 +4,7 @@
 
 #include "control/core/process.h"
 #include "control/core/workers/workers.h"
-#include "control/monitoring/exchanges/table.h"
+#include "control/monitoring/broken_hosts/table.h"
 #include "control/monitoring/failures/advice.h"
 #include "tls/cert.h"
 

@@ -5,7 +5,7 @@
 
 #include "config/middleware/settings.h"
 #include "control/admin/commands/commands.h"
-#include "control/monitoring/exchanges/table.h"
+#include "control/monitoring/broken_hosts/table.h"
 #include "control/monitoring/failures/detect.h"
 #include "control/monitoring/failures/failures.h"
 #include "control/monitoring/site_test/direct_request.h"

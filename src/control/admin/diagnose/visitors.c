@@ -2,7 +2,7 @@
  * methods or credentials. Visitors choose what they send, so these findings have no confirmed fix, and never fail --check. */
 #include "control/admin/diagnose/internal.h"
 
-#include "control/monitoring/exchanges/exchanges.h"
+#include "control/monitoring/broken_hosts/broken_hosts.h"
 #include "control/monitoring/site_test/changes.h"
 
 #include <inttypes.h>
@@ -260,7 +260,7 @@ static void judge_loops(struct command *cmd, struct diagnosis *d, const struct s
 		"a visitor got a redirect loop at %s, %" PRIu64 " s ago\n    possible cause: ",
 		s->location, (mono_now().us / 1000 - site->loops.last_ms) / 1000);
 	if (s->claims_https)
-		exchanges_explain_offload(s, true, out);
+		broken_hosts_explain_offload(s, true, out);
 	else if (is_tested && diagnose_has_sound_page(d, s))
 		textbuf_str(out, "the test request works, so unless this has been repaired, the "
 				 "loop depends on the visitor's login or cookies\n    possible "
@@ -302,7 +302,7 @@ static void judge_offload(struct command *cmd, struct diagnosis *d, const struct
 				? "a client keeps coming back by HTTP after its redirect to HTTPS"
 				: "an HTTP request had X-Forwarded-Proto: https from an address "
 				  "that is not trusted");
-		exchanges_explain_offload(s, true, out);
+		broken_hosts_explain_offload(s, true, out);
 		textbuf_char(out, '\n');
 	}
 }

@@ -3,7 +3,7 @@
 #define CONTROL_MONITORING_PROBLEM_SOURCES_SOURCES_H
 
 #include "control/core/problems/problems.h"
-#include "control/monitoring/exchanges/error_run.h"
+#include "control/monitoring/broken_hosts/error_run.h"
 #include "control/monitoring/failures/table.h"
 #include "control/monitoring/stats/recent.h"
 #include "control/monitoring/stats/status.h"

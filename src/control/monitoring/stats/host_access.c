@@ -4,7 +4,7 @@
 #include "config/access/status_routes.h"
 #include "config/middleware/settings.h"
 #include "config/routing/offload.h"
-#include "control/routing/announcements/barred.h"
+#include "control/routing/announcements/absent_routes.h"
 #include "runtime/access/added.h"
 #include "runtime/access/protected_routes.h"
 #include "runtime/access/routers.h"
@@ -227,10 +227,10 @@ static int compare(const void *a, const void *b)
 static bool gets_request(const struct survey *s, const struct config_route *r, const char *path,
 	const struct config_route *rival)
 {
-	struct barred_request request = {current_snapshot(s), s->listener, s->name, path,
+	struct absent_routes_request request = {current_snapshot(s), s->listener, s->name, path,
 		r->match ? r->match_text : rival->match_text};
 
-	return barred_route_of(&request) == r;
+	return absent_routes_find(&request) == r;
 }
 
 static bool comes_first(const struct config_route *router, const struct config_route *other)

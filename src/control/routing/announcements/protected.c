@@ -6,7 +6,7 @@
 #include "control/core/problems/problems.h"
 #include "control/core/process.h"
 #include "control/core/timer.h"
-#include "control/routing/announcements/barred.h"
+#include "control/routing/announcements/absent_routes.h"
 #include "control/routing/announcements/internal.h"
 #include "control/routing/announcements/protected_file.h"
 #include "runtime/access/protected_routes.h"
@@ -365,7 +365,7 @@ struct barred_report {
 };
 
 /* A wildcard or an error page container need not be meant for the host, so that is only a suspicion. */
-static void report_barred(void *arg, const struct barred *b)
+static void report_barred(void *arg, const struct absent_route *b)
 {
 	struct barred_report *r = arg;
 	struct problem p = problem_route_protected;
@@ -407,8 +407,8 @@ void protected_report(
 			report(list, r->names[0], &claim);
 		}
 	barred = (struct barred_report){list, reported, n, PROBLEM_WARNING};
-	barred_each(v, report_barred, &barred);
+	absent_routes_each(v, report_barred, &barred);
 	barred.severity = PROBLEM_NOTICE;
 	if (!list->for_alerts)
-		barred_each(v, report_barred, &barred);
+		absent_routes_each(v, report_barred, &barred);
 }

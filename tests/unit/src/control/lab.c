@@ -160,8 +160,8 @@ static void begin(struct lab *l)
 		&worker_queries_subsystem, &sampler_subsystem, &overrides_subsystem,
 		&bans_subsystem, &announcements_subsystem, &member_servers_subsystem,
 		&auto_bans_subsystem, &failures_subsystem, &state_subsystem, &maintenance_subsystem,
-		&alerts_subsystem, &shared_health_subsystem, &exchanges_subsystem, &admin_subsystem,
-		&host_subsystem};
+		&alerts_subsystem, &shared_health_subsystem, &broken_hosts_subsystem,
+		&admin_subsystem, &host_subsystem};
 	static struct sockets no_sockets;
 	struct cluster_ports ports = CLUSTER_PORTS_NONE;
 	struct subsystems *c = &l->control;

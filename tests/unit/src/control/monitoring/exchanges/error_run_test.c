@@ -1,4 +1,4 @@
-#include "control/monitoring/exchanges/error_run.h"
+#include "control/monitoring/broken_hosts/error_run.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

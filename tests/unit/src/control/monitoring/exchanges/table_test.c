@@ -1,4 +1,4 @@
-#include "control/monitoring/exchanges/table.h"
+#include "control/monitoring/broken_hosts/table.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

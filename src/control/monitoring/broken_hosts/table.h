@@ -1,7 +1,7 @@
 /* What each host's visitors have recently got: the latest exchange of each status, and the runs of responses
  * that suggest a broken site. The table has a fixed size. No clock or I/O. */
-#ifndef CONTROL_MONITORING_EXCHANGES_TABLE_H
-#define CONTROL_MONITORING_EXCHANGES_TABLE_H
+#ifndef CONTROL_MONITORING_BROKEN_HOSTS_TABLE_H
+#define CONTROL_MONITORING_BROKEN_HOSTS_TABLE_H
 
 #include "runtime/sample.h"
 

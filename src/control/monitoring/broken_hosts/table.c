@@ -1,4 +1,4 @@
-#include "control/monitoring/exchanges/table.h"
+#include "control/monitoring/broken_hosts/table.h"
 
 #include "base/fnv.h"
 #include "control/monitoring/site_test/symptom.h"

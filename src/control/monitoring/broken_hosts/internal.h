@@ -1,10 +1,10 @@
 /* Shared by the tests of suspected hosts (exchanges.c), the failing backends (failing.c) and their report (problems.c). */
-#ifndef CONTROL_MONITORING_EXCHANGES_INTERNAL_H
-#define CONTROL_MONITORING_EXCHANGES_INTERNAL_H
+#ifndef CONTROL_MONITORING_BROKEN_HOSTS_INTERNAL_H
+#define CONTROL_MONITORING_BROKEN_HOSTS_INTERNAL_H
 
 #include "base/list.h"
-#include "control/monitoring/exchanges/error_run.h"
-#include "control/monitoring/exchanges/exchanges.h"
+#include "control/monitoring/broken_hosts/broken_hosts.h"
+#include "control/monitoring/broken_hosts/error_run.h"
 
 enum { STREAK_MIN = 5 };
 
@@ -19,8 +19,8 @@ struct failing {
 	char backend[];
 };
 
-struct exchanges {
-	struct exchanges_deps deps;
+struct broken_hosts {
+	struct broken_hosts_deps deps;
 	struct exchange_table table;
 	struct list failing;
 
@@ -32,7 +32,7 @@ struct exchanges {
 };
 
 /* Tests whether something was seen within `ms`, and since the last reload. */
-static inline bool is_seen(const struct exchanges *e, struct sighting s, uint64_t ms)
+static inline bool is_seen(const struct broken_hosts *e, struct sighting s, uint64_t ms)
 {
 	return s.ms != 0 && mono_now().us / 1000 - s.ms < ms &&
 	       s.generation == e->deps.process->generation->number;
@@ -44,10 +44,10 @@ static inline bool site_is_known(const struct site *site)
 	return site->is_named || site->succeeded.ms != 0;
 }
 
-void failing_tick(struct exchanges *e);
-void failing_release(struct exchanges *e);
+void failing_tick(struct broken_hosts *e);
+void failing_release(struct broken_hosts *e);
 
 /* Publishes this node's broken hosts as a record. */
-void exchanges_publish(const struct exchanges *e);
+void broken_hosts_publish(const struct broken_hosts *e);
 
 #endif

@@ -1,14 +1,14 @@
 /* Asks the routing code which requests the routers of absent containers get, so that the reports agree with
  * what visitors see. Control thread. */
-#ifndef CONTROL_ROUTING_ANNOUNCEMENTS_BARRED_H
-#define CONTROL_ROUTING_ANNOUNCEMENTS_BARRED_H
+#ifndef CONTROL_ROUTING_ANNOUNCEMENTS_ABSENT_ROUTES_H
+#define CONTROL_ROUTING_ANNOUNCEMENTS_ABSENT_ROUTES_H
 
 #include "config/config.h"
 
 struct snapshot;
 
 /* A GET without headers. */
-struct barred_request {
+struct absent_routes_request {
 	const struct snapshot *snapshot; /* of the listener's configuration, or NULL */
 	const struct config_listener *listener;
 	const char *host, *path;
@@ -16,11 +16,11 @@ struct barred_request {
 };
 
 /* Returns the request's route. Returns NULL if it has none, or if a member stands in for an absent container. */
-const struct config_route *barred_route_of(const struct barred_request *request);
+const struct config_route *absent_routes_find(const struct absent_routes_request *request);
 
 /* Requests that a route of this node would serve, but for the access rules of an absent container. The strings
  * belong to the snapshot. */
-struct barred {
+struct absent_route {
 	const char *host, *path; /* the host is "" for a router without one */
 	const char *container,
 		*node; /* a container of this node, or else the member that has one */
@@ -28,8 +28,8 @@ struct barred {
 	bool is_conditional; /* only the requests that meet the router's condition are barred */
 };
 
-typedef void barred_cb(void *arg, const struct barred *b);
+typedef void absent_route_cb(void *arg, const struct absent_route *b);
 
-void barred_each(const struct snapshot *v, barred_cb *visit, void *arg);
+void absent_routes_each(const struct snapshot *v, absent_route_cb *visit, void *arg);
 
 #endif

@@ -1,6 +1,6 @@
 /* The record BROKEN_HOSTS (doc/internals/protocol.md), in which a node names its broken hosts. Pure. */
-#ifndef CONTROL_MONITORING_EXCHANGES_RECORD_H
-#define CONTROL_MONITORING_EXCHANGES_RECORD_H
+#ifndef CONTROL_MONITORING_BROKEN_HOSTS_RECORD_H
+#define CONTROL_MONITORING_BROKEN_HOSTS_RECORD_H
 
 #include "base/hostname.h"
 #include "base/wire.h"

@@ -1,4 +1,4 @@
-#include "control/monitoring/exchanges/record.h"
+#include "control/monitoring/broken_hosts/record.h"
 
 void broken_host_write(struct wire_writer *w, const struct broken_host *b)
 {

@@ -1,4 +1,4 @@
-#include "control/monitoring/exchanges/internal.h"
+#include "control/monitoring/broken_hosts/internal.h"
 
 #include "control/monitoring/site_test/site_test.h"
 
@@ -28,7 +28,7 @@ static bool has_answered(const struct site *site, uint64_t now)
 	return site->answered_ms != 0 && now - site->answered_ms < EXCHANGE_KEPT_MS;
 }
 
-static bool backend_knows_other_host(const struct exchanges *e, const struct sample *s)
+static bool backend_knows_other_host(const struct broken_hosts *e, const struct sample *s)
 {
 	uint64_t now = now_ms();
 
@@ -45,13 +45,14 @@ static bool backend_knows_other_host(const struct exchanges *e, const struct sam
 }
 
 /* An application rightly refuses the names that scanners invent for a wildcard, and their bare addresses. */
-static bool is_real_host(const struct exchanges *e, const struct site *site, const struct sample *s)
+static bool is_real_host(
+	const struct broken_hosts *e, const struct site *site, const struct sample *s)
 {
 	return site_is_known(site) ||
 	       (!hostname_is_address(span_str(site->host)) && !backend_knows_other_host(e, s));
 }
 
-static bool is_suspicious(const struct exchanges *e, const struct site *site,
+static bool is_suspicious(const struct broken_hosts *e, const struct site *site,
 	const struct streak *run, struct sighting good)
 {
 	bool is_likely = site_is_known(site) || run->last.use == SAMPLE_FOR_PAGE;
@@ -61,7 +62,7 @@ static bool is_suspicious(const struct exchanges *e, const struct site *site,
 	       !is_seen(e, good, QUIET_MS);
 }
 
-static enum site_fault suspicion_of(const struct exchanges *e, const struct site *site)
+static enum site_fault suspicion_of(const struct broken_hosts *e, const struct site *site)
 {
 	if (site->fault != SITE_SOUND)
 		return site->fault;
@@ -86,7 +87,7 @@ static bool confirms_refusal(const struct site *site, const struct site_result *
 	       !has_answered(site, now_ms());
 }
 
-static void judge(struct exchanges *e, struct site *site, const struct site_result *r)
+static void judge(struct broken_hosts *e, struct site *site, const struct site_result *r)
 {
 	bool is_loop = e->suspicion == SITE_LOOPS;
 
@@ -123,7 +124,7 @@ static void judge(struct exchanges *e, struct site *site, const struct site_resu
 
 static void on_tested(void *arg)
 {
-	struct exchanges *e = arg;
+	struct broken_hosts *e = arg;
 	struct site *site = exchange_table_find(&e->table, e->suspect.host, e->suspect.route_path);
 	const struct site_result *r = site_test_result(e->test);
 
@@ -133,7 +134,7 @@ static void on_tested(void *arg)
 		judge(e, site, r);
 	site_test_free(e->test);
 	e->test = NULL;
-	exchanges_publish(e);
+	broken_hosts_publish(e);
 }
 
 /* A route with conditions is not meant for the test's plain GET, and a folder is no application. */
@@ -144,7 +145,7 @@ static bool allows_test(const struct page *p)
 	return !p->backend || p->backend->conf->site_test;
 }
 
-static void start_test(struct exchanges *e, struct site *site, enum site_fault suspicion)
+static void start_test(struct broken_hosts *e, struct site *site, enum site_fault suspicion)
 {
 	struct streak *run = streak_of(site, suspicion);
 	struct site_test_setup setup = {.base = e->deps.base,
@@ -171,7 +172,7 @@ static void start_test(struct exchanges *e, struct site *site, enum site_fault s
 }
 
 /* Returns the suspected site that has waited longest for its test, or NULL. */
-static struct site *next_suspect(const struct exchanges *e, bool only_known)
+static struct site *next_suspect(const struct broken_hosts *e, bool only_known)
 {
 	struct site *next = NULL;
 
@@ -187,7 +188,7 @@ static struct site *next_suspect(const struct exchanges *e, bool only_known)
 	return next;
 }
 
-static void start_next_test(struct exchanges *e, bool only_known)
+static void start_next_test(struct broken_hosts *e, bool only_known)
 {
 	struct site *site;
 
@@ -211,7 +212,7 @@ static void mask_sample(const struct redact_secrets *secrets, struct sample *s)
 			sizeof(s->allow_origin));
 }
 
-void exchanges_on_samples(struct exchanges *e, const struct sample *all, size_t n)
+void broken_hosts_on_samples(struct broken_hosts *e, const struct sample *all, size_t n)
 {
 	uint64_t now = now_ms();
 
@@ -224,21 +225,21 @@ void exchanges_on_samples(struct exchanges *e, const struct sample *all, size_t 
 	start_next_test(e, true); /* invented names must not cause more than one test a second */
 }
 
-void exchanges_tick(struct exchanges *e)
+void broken_hosts_tick(struct broken_hosts *e)
 {
 	start_next_test(e, false);
 	failing_tick(e);
-	exchanges_publish(e);
+	broken_hosts_publish(e);
 }
 
-const struct exchange_table *exchanges_table(const struct exchanges *e)
+const struct exchange_table *broken_hosts_table(const struct broken_hosts *e)
 {
 	return &e->table;
 }
 
-struct exchanges *exchanges_new(const struct exchanges_deps *deps)
+struct broken_hosts *broken_hosts_new(const struct broken_hosts_deps *deps)
 {
-	struct exchanges *e = calloc(1, sizeof(*e));
+	struct broken_hosts *e = calloc(1, sizeof(*e));
 
 	if (!e)
 		return NULL;
@@ -247,7 +248,7 @@ struct exchanges *exchanges_new(const struct exchanges_deps *deps)
 	return e;
 }
 
-void exchanges_free(struct exchanges *e)
+void broken_hosts_free(struct broken_hosts *e)
 {
 	if (!e)
 		return;

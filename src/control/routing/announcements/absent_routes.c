@@ -1,4 +1,4 @@
-#include "control/routing/announcements/barred.h"
+#include "control/routing/announcements/absent_routes.h"
 
 #include "explain/forwarding.h"
 #include "runtime/forwarding/away.h"
@@ -8,11 +8,11 @@
 struct search {
 	const struct snapshot *snapshot;
 	const struct config_listener *listener;
-	barred_cb *visit;
+	absent_route_cb *visit;
 	void *arg;
 };
 
-static const struct config_route *route_of(const struct barred_request *q, bool skips_away)
+static const struct config_route *route_of(const struct absent_routes_request *q, bool skips_away)
 {
 	const struct http_request get = {.method_text = span_str("GET"), .path = span_str(q->path)};
 	struct match_input in = {.host = span_str(q->host),
@@ -30,14 +30,14 @@ static const struct config_route *route_of(const struct barred_request *q, bool 
 	return r;
 }
 
-const struct config_route *barred_route_of(const struct barred_request *request)
+const struct config_route *absent_routes_find(const struct absent_routes_request *request)
 {
 	return route_of(request, false);
 }
 
 /* Reports `b` if the route `other` would serve it. The refusal of unknown hosts serves nobody. */
 static void visit_if_served(
-	const struct search *s, struct barred b, const struct config_route *other)
+	const struct search *s, struct absent_route b, const struct config_route *other)
 {
 	if (!other)
 		return;
@@ -53,11 +53,11 @@ static void search_own(const struct search *s)
 
 	for (size_t i = l->n_routes - l->n_discovered; i < l->n_routes; i++) {
 		const struct config_route *r = &l->routes[i];
-		struct barred b = {.host = r->n_names > 0 ? r->names[0] : "",
+		struct absent_route b = {.host = r->n_names > 0 ? r->names[0] : "",
 			.path = r->path,
 			.container = r->container,
 			.is_conditional = r->match != NULL};
-		struct barred_request q = {v, l, b.host, b.path, r->match_text};
+		struct absent_routes_request q = {v, l, b.host, b.path, r->match_text};
 
 		if (r->state != CONTAINER_STOPPED || !r->container)
 			continue;
@@ -69,9 +69,10 @@ static void search_own(const struct search *s)
 static void search_member(const struct search *s, const struct forwarding_listener *member)
 {
 	for (const struct announced_route *e = NULL; (e = route_table_next(member->away, e));) {
-		struct barred b = {.host = e->pattern, .path = e->path, .node = member->node->name};
-		const struct config_route *own = barred_route_of(
-			&(struct barred_request){s->snapshot, s->listener, b.host, b.path, NULL});
+		struct absent_route b = {
+			.host = e->pattern, .path = e->path, .node = member->node->name};
+		const struct config_route *own = absent_routes_find(&(struct absent_routes_request){
+			s->snapshot, s->listener, b.host, b.path, NULL});
 
 		if (own && forwarding_away_bars_own(
 				   e, s->listener, own, span_str(b.host), s->snapshot))
@@ -79,7 +80,7 @@ static void search_member(const struct search *s, const struct forwarding_listen
 	}
 }
 
-void barred_each(const struct snapshot *v, barred_cb *visit, void *arg)
+void absent_routes_each(const struct snapshot *v, absent_route_cb *visit, void *arg)
 {
 	const struct forwarding *f = forwarding_of(v);
 

@@ -1,9 +1,9 @@
 /* Lists the hosts that are broken for their visitors, on this node and on the other members. */
-#include "control/monitoring/exchanges/internal.h"
+#include "control/monitoring/broken_hosts/internal.h"
 
 #include "control/cluster/cluster.h"
 #include "control/monitoring/alerts/alerts.h"
-#include "control/monitoring/exchanges/record.h"
+#include "control/monitoring/broken_hosts/record.h"
 #include "control/monitoring/site_test/page.h"
 
 #include <inttypes.h>
@@ -24,7 +24,7 @@ PROBLEM_KIND(websockets_refused, PROBLEM_NOTICE,
 	"too.",
 	"Run `diagnose HOST`.");
 
-void exchanges_explain_offload(const struct sample *s, bool is_finding, struct textbuf *out)
+void broken_hosts_explain_offload(const struct sample *s, bool is_finding, struct textbuf *out)
 {
 	char ip[ADDR_TEXT_MAX];
 
@@ -39,7 +39,7 @@ void exchanges_explain_offload(const struct sample *s, bool is_finding, struct t
 		is_finding ? addr_format_ip(&s->peer, ip) : "it", s->listener);
 }
 
-static bool is_current(const struct exchanges *e, const struct streak *run, uint32_t count)
+static bool is_current(const struct broken_hosts *e, const struct streak *run, uint32_t count)
 {
 	return run->count >= count &&
 	       is_seen(e, (struct sighting){run->last_ms, run->last.generation},
@@ -48,7 +48,8 @@ static bool is_current(const struct exchanges *e, const struct streak *run, uint
 
 /* A test request must confirm a fault. It cannot take the way through a proxy in front, so such a loop is a fault
  * once it hits more clients than one visitor has addresses. */
-static bool is_broken(const struct exchanges *e, const struct site *site, struct broken_host *ret)
+static bool is_broken(
+	const struct broken_hosts *e, const struct site *site, struct broken_host *ret)
 {
 	bool is_real = site_is_known(site);
 
@@ -79,7 +80,7 @@ static const char *host_of(const struct failing *f)
 	return f->last.host[0] ? f->last.host : "localhost";
 }
 
-void exchanges_publish(const struct exchanges *e)
+void broken_hosts_publish(const struct broken_hosts *e)
 {
 	uint8_t bytes[CLUSTER_VALUE_MAX];
 	struct wire_writer w = wire_write(bytes, sizeof(bytes));
@@ -124,7 +125,7 @@ static bool is_new(struct pass *p, const struct broken_host *b, struct problem *
 	return true;
 }
 
-static void report_site(const struct exchanges *e, const struct site *site, struct pass *p)
+static void report_site(const struct broken_hosts *e, const struct site *site, struct pass *p)
 {
 	struct textbuf text = {0};
 	struct broken_host b;
@@ -141,7 +142,7 @@ static void report_site(const struct exchanges *e, const struct site *site, stru
 			site->websockets.last.status, site->host);
 	} else if (site->loops.last.claims_https) {
 		textbuf_str(&text, "visitors get a redirect loop, because ");
-		exchanges_explain_offload(&site->loops.last, false, &text);
+		broken_hosts_explain_offload(&site->loops.last, false, &text);
 	} else {
 		textbuf_fmt(&text, "visitors get a redirect loop: run `diagnose %s%s`", site->host,
 			site->route_path);
@@ -169,7 +170,8 @@ static void report_failing(const struct failing *f, struct pass *p)
 		host_of(f), f->last.path);
 }
 
-static void report_member(const struct exchanges *e, const struct cluster_member *m, struct pass *p)
+static void report_member(
+	const struct broken_hosts *e, const struct cluster_member *m, struct pass *p)
 {
 	static const char *const texts[BREAKAGES] = {"the application refuses all visitors",
 		"visitors get a redirect loop", "the application refuses every WebSocket",
@@ -190,7 +192,7 @@ static void report_member(const struct exchanges *e, const struct cluster_member
 	}
 }
 
-void exchanges_problems(const struct exchanges *e, struct problems *list)
+void broken_hosts_problems(const struct broken_hosts *e, struct problems *list)
 {
 	struct pass p = {list, json_object(), true};
 

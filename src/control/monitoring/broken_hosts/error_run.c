@@ -1,7 +1,7 @@
-#include "control/monitoring/exchanges/error_run.h"
+#include "control/monitoring/broken_hosts/error_run.h"
 
 #include "base/hostname.h"
-#include "control/monitoring/exchanges/table.h"
+#include "control/monitoring/broken_hosts/table.h"
 #include "control/monitoring/failures/advice.h"
 
 #include <sys/param.h>

@@ -1,5 +1,5 @@
 /* Follows the backends whose requests fail, from the workers' reports and counters. */
-#include "control/monitoring/exchanges/internal.h"
+#include "control/monitoring/broken_hosts/internal.h"
 
 #include "control/backends/servers/restart.h"
 #include "control/core/workers/workers.h"
@@ -11,7 +11,7 @@
 /* The last failures of an outage can be reported after its end. */
 enum { AFTER_OUTAGE_MS = 3000 };
 
-static uint64_t count_served(const struct exchanges *e, const struct backend *b)
+static uint64_t count_served(const struct broken_hosts *e, const struct backend *b)
 {
 	/* A worker counts the failure first. */
 	uint64_t finished = workers_sum_backend_slot(
@@ -23,7 +23,7 @@ static uint64_t count_served(const struct exchanges *e, const struct backend *b)
 }
 
 /* Returns NULL if the failure has no backend, or a reload has removed it. */
-static const struct backend *backend_to_blame(const struct exchanges *e, const struct failure *f)
+static const struct backend *backend_to_blame(const struct broken_hosts *e, const struct failure *f)
 {
 	const struct generation *g = servers_snapshot(e->deps.servers)->generation;
 	const struct config_backend *b =
@@ -33,7 +33,7 @@ static const struct backend *backend_to_blame(const struct exchanges *e, const s
 }
 
 /* Returns NULL if out of memory. */
-static struct failing *get_failing(struct exchanges *e, const struct backend *b)
+static struct failing *get_failing(struct broken_hosts *e, const struct backend *b)
 {
 	struct failing *f;
 
@@ -52,7 +52,7 @@ static struct failing *get_failing(struct exchanges *e, const struct backend *b)
 	return f;
 }
 
-void exchanges_on_failures(struct exchanges *e, const struct failure *all, size_t n)
+void broken_hosts_on_failures(struct broken_hosts *e, const struct failure *all, size_t n)
 {
 	for (const struct failure *f = all; f < all + n; f++) {
 		const struct backend *b = error_run_counts(f) ? backend_to_blame(e, f) : NULL;
@@ -83,7 +83,7 @@ static uint64_t outage_us(const struct backend *b, struct mono now)
 }
 
 /* Short outages raise no alert of their own, so their failures stay in the run. */
-static bool goes_on(const struct exchanges *e, struct failing *f, struct mono now)
+static bool goes_on(const struct broken_hosts *e, struct failing *f, struct mono now)
 {
 	const struct backend *b = servers_find_backend(e->deps.servers, f->backend);
 	struct error_tick t = {
@@ -105,7 +105,7 @@ static bool goes_on(const struct exchanges *e, struct failing *f, struct mono no
 	return error_run_tick(&f->run, &t);
 }
 
-void failing_tick(struct exchanges *e)
+void failing_tick(struct broken_hosts *e)
 {
 	list_for_each_safe (it, &e->failing) {
 		struct failing *f = container_of(it, struct failing, link);
@@ -117,7 +117,7 @@ void failing_tick(struct exchanges *e)
 	}
 }
 
-void failing_release(struct exchanges *e)
+void failing_release(struct broken_hosts *e)
 {
 	list_for_each_safe (it, &e->failing)
 		free(container_of(it, struct failing, link));

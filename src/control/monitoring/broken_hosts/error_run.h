@@ -1,6 +1,6 @@
 /* Decides whether a backend's requests keep failing (doc/internals/alerts.md#failing-sites). No clock or I/O. */
-#ifndef CONTROL_MONITORING_EXCHANGES_ERROR_RUN_H
-#define CONTROL_MONITORING_EXCHANGES_ERROR_RUN_H
+#ifndef CONTROL_MONITORING_BROKEN_HOSTS_ERROR_RUN_H
+#define CONTROL_MONITORING_BROKEN_HOSTS_ERROR_RUN_H
 
 #include "runtime/failure.h"
 

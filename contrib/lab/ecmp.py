@@ -20,7 +20,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests" / "e2e"))
 os.environ.setdefault("AEGISLB", shutil.which("aegislb", path=f"{Path.cwd()}:{os.environ['PATH']}") or "aegislb")
 
-from harness.labs.anycast_lab import (  # noqa: E402
+from harness.labs.cluster.anycast_lab import (  # noqa: E402
     ANYCAST, TCP_PORT, Fabric, connect, exchange, is_complete, parse, request)
 from harness.town import Town  # noqa: E402
 

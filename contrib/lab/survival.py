@@ -15,7 +15,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests" / "e2e"))
 os.environ.setdefault("AEGISLB", shutil.which("aegislb", path=f"{Path.cwd()}:{os.environ['PATH']}") or "aegislb")
 
-from harness.labs.mirror_lab import Bed, Link  # noqa: E402
+from harness.labs.cluster.mirror_lab import Bed, Link  # noqa: E402
 
 PLAIN_PORT, RATE = 7001, 2 << 20
 PLAIN = f', {{ name = "plain"; mode = "tcp"; bind = ["*:{PLAIN_PORT}"]; default_backend = "app"; }}'

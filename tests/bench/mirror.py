@@ -101,7 +101,7 @@ def added_cpu(variants: list[str], measure: Callable[[str], float], rounds: int)
 class Bench:
     def __init__(self, programs: Path, folder: Path, has_one_core: bool):
         from harness import lab
-        from harness.labs import mirror_lab
+        from harness.labs.cluster import mirror_lab
         self.programs, self.folder, self.inside, self.lab = programs, folder, lab.inside, mirror_lab
         self.has_one_core = has_one_core
 

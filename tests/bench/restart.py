@@ -24,7 +24,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
 
 import restart_configs as configs  # noqa: E402
 from harness import lab  # noqa: E402
-from harness.labs.forward_lab import Connection  # noqa: E402
+from harness.labs.cluster.forward_lab import Connection  # noqa: E402
 from harness.peers.engines import engine_on  # noqa: E402
 from harness.restart import containers  # noqa: E402
 from harness.restart.traffic import Traffic  # noqa: E402

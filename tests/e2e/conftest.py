@@ -13,7 +13,7 @@ from harness import actors, attempts, cpu_times, denials, durations, lab, schedu
 
 # Even under PYTHONDONTWRITEBYTECODE: without the cache, every worker spends seconds rewriting assertions.
 sys.dont_write_bytecode = False
-pytest.register_assert_rewrite("harness.labs", "harness.sandbox_lab", "harness.folder_lab")
+pytest.register_assert_rewrite("harness.labs")
 
 
 def pytest_addoption(parser):

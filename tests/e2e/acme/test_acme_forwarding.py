@@ -5,7 +5,7 @@ import http.client
 import socket
 
 from harness.lab import SLOW, wait_until
-from harness.labs.acme_cluster import AcmeCluster
+from harness.labs.cluster.acme_cluster import AcmeCluster
 from harness.town import VIP
 
 ONLY = "only.aegisagent.ai"

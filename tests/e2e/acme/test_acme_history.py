@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from harness import release
 from harness.clock import Clock
 from harness.lab import SLOW, wait_until
-from harness.labs.acme_cluster import AcmeCluster
+from harness.labs.cluster.acme_cluster import AcmeCluster
 from harness.labs.discovery_lab import router
 from harness.peers.docker_mock import Docker
 

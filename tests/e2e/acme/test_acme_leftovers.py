@@ -7,7 +7,7 @@ import subprocess
 
 from harness.actors import AEGISCTL
 from harness.lab import wait_until
-from harness.labs.acme_cluster import BACKEND_NODE, CLUSTER, COMMON, AcmeCluster, has_private_key
+from harness.labs.cluster.acme_cluster import BACKEND_NODE, CLUSTER, COMMON, AcmeCluster, has_private_key
 from harness.storage import Storage
 
 PASSTHROUGH = COMMON + CLUSTER + """

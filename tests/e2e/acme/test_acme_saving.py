@@ -10,7 +10,7 @@ import pytest
 from harness import release
 from harness.actors import AEGISLB
 from harness.lab import wait_until
-from harness.labs.acme_cluster import AcmeCluster
+from harness.labs.cluster.acme_cluster import AcmeCluster
 from harness.labs.upgrade_lab import Upgraded
 
 HOSTS = [f"site{i}.test" for i in range(40)]

@@ -4,7 +4,7 @@ import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.labs.acme_cluster import AcmeCluster
+from harness.labs.cluster.acme_cluster import AcmeCluster
 
 
 def count_certificates(node, done):

@@ -21,10 +21,10 @@ from harness.actors import AEGISCTL, AEGISLB
 from harness.clock import DAY, Clock
 from harness.faults.rig import write_certificate
 from harness.lab import SLOW, inside, wait_until
-from harness.labs.acme_cluster import CA_ADDRESS, CLUSTER, AcmeCluster, has_private_key
 from harness.labs.acme_lab import Pebble
+from harness.labs.cluster.acme_cluster import CA_ADDRESS, CLUSTER, AcmeCluster, has_private_key
+from harness.labs.cluster.shared_lab import TLS, Cluster, web
 from harness.labs.installed_lab import TOP
-from harness.shared_lab import TLS, Cluster, web
 from harness.town import VIP
 
 INTERNAL = 'acme = { directory = "internal"; };'

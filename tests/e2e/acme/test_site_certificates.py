@@ -10,8 +10,8 @@ import pytest
 from harness.actors import AEGISLB
 from harness.lab import wait_until
 from harness.labs.acme_lab import Pebble
+from harness.labs.cluster.shared_lab import VIP, Cluster, Node, site
 from harness.labs.mtls_lab import KEY
-from harness.shared_lab import VIP, Cluster, Node, site
 
 INTERNAL = 'acme = { directory = "internal"; };'
 OWN = 'certificates = "shop.pem";'

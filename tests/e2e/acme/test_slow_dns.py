@@ -7,7 +7,7 @@ import pytest
 
 from harness.clock import MINUTE, Clock
 from harness.lab import SLOW, wait_until
-from harness.labs.acme_cluster import CA_ADDRESS, AcmeCluster
+from harness.labs.cluster.acme_cluster import CA_ADDRESS, AcmeCluster
 
 
 class SlowDns:

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
 from harness.lab import SLOW, wait_until
-from harness.labs.acme_cluster import AcmeCluster
+from harness.labs.cluster.acme_cluster import AcmeCluster
 from harness.labs.discovery_lab import router
 from harness.labs.endpoints import Testbed, loopback_namespace
 from harness.labs.h3_lab import Http3, compile_client

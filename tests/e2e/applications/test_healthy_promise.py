@@ -15,8 +15,8 @@ from functools import partial
 
 import pytest
 
-from harness.labs import forward_lab
-from harness.layouts_lab import LAYOUTS, LayoutsLab, run_cases, together
+from harness.labs.cluster import forward_lab
+from harness.labs.cluster.layouts_lab import LAYOUTS, LayoutsLab, run_cases, together
 from harness.peers.threaded_server import ThreadedServer
 
 SEEDS = int(os.environ.get("AEGISLB_SEEDS", "2"))

@@ -8,11 +8,11 @@ import json
 import pytest
 
 from harness import release
-from harness.access_lab import MARKS, AccessLab, cluster
 from harness.actors import AEGISLB
 from harness.cases.access_generator import matches
-from harness.doors_lab import BOB, INSIDER, STRANGER, entries, paths
 from harness.lab import SLOW, wait_until
+from harness.labs.access.access_lab import MARKS, AccessLab, cluster
+from harness.labs.access.doors_lab import BOB, INSIDER, STRANGER, entries, paths
 from harness.labs.discovery_lab import router
 from harness.peers.admin_applications import admin_applications
 

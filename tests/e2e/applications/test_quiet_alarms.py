@@ -19,10 +19,10 @@ from functools import partial
 import pytest
 
 from harness.lab import SLOW
-from harness.layouts_lab import run_cases
+from harness.labs.cluster.layouts_lab import run_cases
+from harness.labs.sites_lab import sites_lab
 from harness.peers import healthy_applications as apps
 from harness.peers.healthy_applications import PASSWORD, USER
-from harness.sites_lab import sites_lab
 
 SECONDS = 52  # the node judges unanswered requests after 50 s
 MISTYPED = PASSWORD[:-1]

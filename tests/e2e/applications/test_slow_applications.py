@@ -17,7 +17,7 @@ import pytest
 
 from harness.actors import AEGISCTL
 from harness.lab import SLOW, assert_within, wait_until
-from harness.layouts_lab import GAVE_UP, LAYOUTS, LayoutsLab, repeating, run_cases, together
+from harness.labs.cluster.layouts_lab import GAVE_UP, LAYOUTS, LayoutsLab, repeating, run_cases, together
 from harness.peers.packaged_applications import VIDEO_MIB, PackagedApplication
 
 BLOCKING = ("node", "gunicorn", "php", "gunicorn_workers")

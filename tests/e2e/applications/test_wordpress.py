@@ -9,7 +9,7 @@ import time
 import pytest
 
 from harness.lab import SLOW, inside, ip_batch, wait_until
-from harness.labs.forward_lab import A, forward_labs, routes
+from harness.labs.cluster.forward_lab import A, forward_labs, routes
 from harness.peers.moody_server import traffic
 from harness.peers.packaged_applications import find
 from harness.peers.packaged_servers import MariaDB, server

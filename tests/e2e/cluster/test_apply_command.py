@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from harness.actors import AEGISLB
-from harness.apply_lab import SITE, start_operator
 from harness.lab import wait_until
+from harness.labs.cluster.apply_lab import SITE, start_operator
 
 
 @pytest.fixture

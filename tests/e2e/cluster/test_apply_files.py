@@ -9,8 +9,8 @@ import pytest
 
 from harness import release
 from harness.actors import AEGISCTL, AEGISLB
-from harness.apply_lab import HASH, SITE, start_operator
 from harness.lab import wait_until
+from harness.labs.cluster.apply_lab import HASH, SITE, start_operator
 
 MAIN = """workers = 1;
 @include "%s/cluster.conf"

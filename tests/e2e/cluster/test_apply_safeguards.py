@@ -12,8 +12,8 @@ import time
 import pytest
 
 from harness.actors import AEGISCTL
-from harness.apply_lab import HASH, SITE, start_operator
 from harness.lab import SLOW, wait_until
+from harness.labs.cluster.apply_lab import HASH, SITE, start_operator
 
 GUARDED = SITE % ("one", "users")
 OPEN = GUARDED.replace('auth = { users = "users"; };', "")

@@ -11,7 +11,7 @@ import pytest
 
 from harness import release
 from harness.lab import SLOW, inside, wait_until
-from harness.labs.forward_lab import A, B, applications, forward_labs, route, routes
+from harness.labs.cluster.forward_lab import A, B, applications, forward_labs, route, routes
 from harness.peers.moody_server import PATIENCE_S, Mood, traffic
 
 VISITORS = [f"10.10.10.{n}" for n in range(71, 75)]

@@ -9,7 +9,7 @@ import pytest
 
 from harness import release
 from harness.lab import SLOW, wait_until
-from harness.labs.forward_lab import A, B, C, PORTS, applications, forward_labs, route
+from harness.labs.cluster.forward_lab import A, B, C, PORTS, applications, forward_labs, route
 from harness.peers.moody_server import PATIENCE_S, Mood, traffic
 
 

@@ -11,8 +11,8 @@ import pytest
 
 from harness import release
 from harness.lab import assert_within, inside, wait_until
-from harness.labs.forward_lab import A, B, C, CHECKED, Handler, applications, forward_labs, route, routes
-from harness.labs.guards_lab import Client, Sites
+from harness.labs.access.guards_lab import Client, Sites
+from harness.labs.cluster.forward_lab import A, B, C, CHECKED, Handler, applications, forward_labs, route, routes
 from harness.town import VIP
 
 UNCHECKED = 'health = { type = "none"; };'

@@ -16,7 +16,7 @@ import pytest
 from harness.cases import forward_model as model
 from harness.lab import wait_until
 from harness.labs import h3_lab
-from harness.labs.forward_lab import A, B, CHECKED, applications, forward_labs, route, routes
+from harness.labs.cluster.forward_lab import A, B, CHECKED, applications, forward_labs, route, routes
 
 HOSTS = (A, B)
 STEPS = 14

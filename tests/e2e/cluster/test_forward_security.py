@@ -10,8 +10,8 @@ from types import SimpleNamespace
 import pytest
 
 from harness.lab import SLOW, inside, ip, wait_until
+from harness.labs.cluster.forward_lab import A, B, C, CLIENT, applications, forward_labs, route, routes
 from harness.labs.dashboard_lab import basic, write_users
-from harness.labs.forward_lab import A, B, C, CLIENT, applications, forward_labs, route, routes
 from harness.labs.redis_lab import Redis
 from harness.peers.threaded_server import CallbackServer
 from harness.town import VIP, genkey

@@ -6,11 +6,11 @@ import http.client
 import pytest
 
 from harness import release
-from harness.doors_lab import BOB
 from harness.lab import inside, wait_until
+from harness.labs.access.doors_lab import BOB
+from harness.labs.access.guards_lab import AUTH, DOMAIN, Client, Sites
+from harness.labs.cluster.forward_lab import A, B, C, CLIENT, forward_labs, route, routes
 from harness.labs.dashboard_lab import write_users
-from harness.labs.forward_lab import A, B, C, CLIENT, forward_labs, route, routes
-from harness.labs.guards_lab import AUTH, DOMAIN, Client, Sites
 
 API, ADMIN = 'path = "/api/*"; ', 'path = "/admin/*"; '
 PASSWORD = 'auth = { users = "USERS"; }; '

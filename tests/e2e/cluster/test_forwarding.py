@@ -16,7 +16,8 @@ import pytest
 
 from harness.lab import SANITIZED, SLOW, inside, wait_until
 from harness.labs import dashboard_lab, h3_lab
-from harness.labs.forward_lab import A, B, C, CHECKED, CLIENT, Handler, applications, forward_labs, route, routes
+from harness.labs.cluster.forward_lab import (A, B, C, CHECKED, CLIENT, Handler, applications, forward_labs, route,
+                                              routes)
 from harness.town import VIP, genkey
 
 VERSIONS = (1, 2, 3) if h3_lab.is_built_in() else (1, 2)

@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from harness import release
-from harness.labs.identity_lab import await_responders, form, machines, responders, settle, until
+from harness.labs.cluster.identity_lab import await_responders, form, machines, responders, settle, until
 from harness.town import VIP, genkey
 
 OTHER_VIP = "10.10.10.101"

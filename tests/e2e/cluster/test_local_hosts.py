@@ -7,8 +7,8 @@ import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import inside, ip, wait_until
+from harness.labs.cluster.forward_lab import A, B, C, CLIENT, PORTS, forward_labs, route, routes
 from harness.labs.discovery_lab import HASH, router
-from harness.labs.forward_lab import A, B, C, CLIENT, PORTS, forward_labs, route, routes
 from harness.peers.docker_mock import Docker
 
 ENVIRONMENT = {"running_as_root", "descriptors_low", "memory_lock_limit", "cluster", "certificate",

@@ -14,9 +14,9 @@ import pytest
 
 from harness.lab import SLOW, inside, wait_until
 from harness.labs import h3_lab
-from harness.labs.forward_lab import forward_labs
+from harness.labs.cluster.forward_lab import forward_labs
+from harness.labs.cluster.mirror_lab import Bed, is_closed, stop
 from harness.labs.hosts_lab import Member
-from harness.labs.mirror_lab import Bed, is_closed, stop
 from harness.peers.threaded_server import ThreadedServer
 from harness.wire import client_hello
 

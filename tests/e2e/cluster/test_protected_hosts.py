@@ -7,7 +7,7 @@ import pytest
 from harness import release
 from harness.lab import wait_until
 from harness.labs import mtls_lab
-from harness.labs.guards_lab import AUTH, DOMAIN, TIMEOUT, Client, Sites
+from harness.labs.access.guards_lab import AUTH, DOMAIN, TIMEOUT, Client, Sites
 
 ZONE = f'host = "*.zone.{DOMAIN}";'
 REDIRECT = {"http.middlewares.secure.redirectscheme.scheme": "https"}

@@ -11,7 +11,7 @@ from deployment.visitor import chromium
 from harness import release
 from harness.lab import SLOW, wait_until
 from harness.labs import h3_lab
-from harness.labs.forward_lab import A, B, PORTS, applications, forward_labs, route, routes
+from harness.labs.cluster.forward_lab import A, B, PORTS, applications, forward_labs, route, routes
 from harness.peers.moody_server import Handler, Mood
 
 VERSIONS = [1, 2, *[3] * h3_lab.is_built_in()]

@@ -1,7 +1,7 @@
 """`leave` removes a node in one step, and a member that is not running gets no clients."""
 
 from harness.actors import Recorder
-from harness.labs.identity_lab import await_responders, form, get, machines, responders, settle, until
+from harness.labs.cluster.identity_lab import await_responders, form, get, machines, responders, settle, until
 
 
 def test_a_node_that_has_left_is_gone_until_it_is_added_again(towns):

@@ -10,7 +10,7 @@ from harness import release
 from harness.actors import AEGISCTL
 from harness.lab import SLOW, wait_until
 from harness.labs import h3_lab
-from harness.labs.forward_lab import A, B, C, Handler, forward_labs, route, routes
+from harness.labs.cluster.forward_lab import A, B, C, Handler, forward_labs, route, routes
 
 VERSIONS = (1, 2, 3) if h3_lab.is_built_in() else (1, 2)
 

@@ -10,7 +10,7 @@ import pytest
 from harness.actors import AEGISLB
 from harness.lab import SLOW, wait_until
 from harness.labs import dashboard_lab, h3_lab
-from harness.labs.forward_lab import A, B, C, CHECKED, Reply, applications, forward_labs, route, routes
+from harness.labs.cluster.forward_lab import A, B, C, CHECKED, Reply, applications, forward_labs, route, routes
 from harness.peers.docker_mock import Docker, container
 
 ENVIRONMENT = {"running_as_root", "descriptors_low", "memory_lock_limit", "cluster", "certificate",

@@ -13,8 +13,9 @@ import pytest
 from harness.actors import AEGISLB
 from harness.lab import SLOW, inside, ip, wait_until
 from harness.labs import h3_lab
+from harness.labs.cluster.forward_lab import (A, B, C, CHECKED, CLIENT, PORTS, Handler, applications, forward_labs,
+                                              route, routes)
 from harness.labs.dashboard_lab import basic, write_users
-from harness.labs.forward_lab import A, B, C, CHECKED, CLIENT, PORTS, Handler, applications, forward_labs, route, routes
 from harness.peers.moody_server import PATIENCE_S, Mood, traffic
 from harness.peers.threaded_server import CallbackServer
 from harness.town import genkey

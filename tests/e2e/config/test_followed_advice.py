@@ -10,8 +10,8 @@ import pytest
 
 from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import SLOW, wait_until
+from harness.labs.access.guards_lab import Echo, serving
 from harness.labs.endpoints import loopback_namespace
-from harness.labs.guards_lab import Echo, serving
 from harness.labs.mtls_lab import Daemon
 
 ACME = 'acme = { directory = "internal"; };'

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from harness.doors_lab import DoorsLab, paths
+from harness.labs.access.doors_lab import DoorsLab, paths
 
 B = "b.example.test"
 

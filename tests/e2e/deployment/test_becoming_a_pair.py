@@ -9,8 +9,8 @@ import ssl
 import threading
 
 from harness.lab import SLOW, wait_until
+from harness.labs.cluster.shared_lab import PASSWORD, USERS
 from harness.peers.threaded_server import CallbackServer
-from harness.shared_lab import PASSWORD, USERS
 
 VIP, HOST = "10.10.10.201", "pair.example.org"
 SERVERS = 'servers = ["10.10.10.1:8091"];'

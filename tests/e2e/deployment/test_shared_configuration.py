@@ -6,7 +6,7 @@ import re
 from deployment.cluster import on_each
 from deployment.streams import Receiver, requests_never_fail
 from harness.lab import wait_until
-from harness.shared_lab import PASSWORD, USERS
+from harness.labs.cluster.shared_lab import PASSWORD, USERS
 
 CONF, SHARED, ACCESS_LOG = "/etc/aegislb.conf", "/root/web/web.conf", "/var/log/aegislb/access.log"
 WIKI = "https://wiki.aegisagent.ai"

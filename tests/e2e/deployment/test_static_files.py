@@ -10,8 +10,8 @@ import pytest
 from deployment import image
 from deployment.machine import Machine
 from harness import lab
-from harness.folder_lab import Client, compile_probe, has_landlock, make_folder, route
 from harness.lab import wait_until
+from harness.labs.files_lab import Client, compile_probe, has_landlock, make_folder, route
 
 HOST = SimpleNamespace(fd=os.open("/proc/thread-self/ns/net", os.O_RDONLY))  # before any test leaves that network
 HELPER = "/usr/libexec/aegislb/aegislb-files"

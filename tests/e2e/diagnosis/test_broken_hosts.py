@@ -8,8 +8,8 @@ import pytest
 from harness import release
 from harness.cases.faults import AUTH
 from harness.lab import wait_until
-from harness.labs.forward_lab import A, Handler, forward_labs
-from harness.sites_lab import APP, APP_TLS, OK, SECOND, THIRD, VISITOR, sites_lab
+from harness.labs.cluster.forward_lab import A, Handler, forward_labs
+from harness.labs.sites_lab import APP, APP_TLS, OK, SECOND, THIRD, VISITOR, sites_lab
 
 WEBSITE = ('if ($host != HOST) { return 400; } location = / { %s } location /api { return 400; }'
            ' location /private { return 403; } location /old { return 301 /; } location / { return 404; }')

@@ -8,7 +8,7 @@ import pytest
 from harness.cases.faults import AUTH
 from harness.lab import wait_until
 from harness.labs.diagnosis_lab import advice_in
-from harness.sites_lab import APP, APP_TLS, CADDY, CDN, CDN_SOURCE, OK, SOCKETS, STRANGER, VISITOR, sites_lab
+from harness.labs.sites_lab import APP, APP_TLS, CADDY, CDN, CDN_SOURCE, OK, SOCKETS, STRANGER, VISITOR, sites_lab
 
 LOGIN = "-u", "user:secret"
 PAGE = "return 200 '<html><script src=\"%s\"></script>ok';"

@@ -6,8 +6,8 @@ import pytest
 
 from harness import release
 from harness.lab import wait_until
+from harness.labs.cluster.forward_lab import A, B, C, CLIENT, Handler, applications, forward_labs, route, routes
 from harness.labs.discovery_lab import HASH
-from harness.labs.forward_lab import A, B, C, CLIENT, Handler, applications, forward_labs, route, routes
 
 
 @pytest.fixture

@@ -10,8 +10,8 @@ import pytest
 from harness.cases.faults import AUTH
 from harness.lab import wait_until
 from harness.labs.diagnosis_lab import reset
+from harness.labs.sites_lab import APP, APP_TLS, OK, SECOND, THIRD, VISITOR, sites_lab
 from harness.peers.threaded_server import ThreadedServer
-from harness.sites_lab import APP, APP_TLS, OK, SECOND, THIRD, VISITOR, sites_lab
 
 SCRIPTED = 9110
 HEAD = b"HTTP/1.1 200 OK\r\nConnection: close\r\n"

@@ -7,9 +7,9 @@ import pytest
 
 from harness.cases.faults import FAULTS
 from harness.lab import wait_until
+from harness.labs.cluster.mirror_lab import Bed
 from harness.labs.diagnosis_lab import DiagnosisLab, advice_in
 from harness.labs.endpoints import loopback_namespace
-from harness.labs.mirror_lab import Bed
 
 SOURCE = Path(__file__).parents[3] / "lib/cause/cause.c"
 # The last two are in protection/test_stalled_clients.py and sandbox/test_late_keeper.py.

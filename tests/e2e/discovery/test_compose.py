@@ -17,9 +17,9 @@ import pytest
 from harness import release
 from harness.actors import AEGISLB
 from harness.lab import SLOW, assert_within, wait_until
+from harness.labs.cluster.forward_lab import A, C, forward_labs, routes
 from harness.labs.discovery_lab import DiscoveringTls, login, router
 from harness.labs.endpoints import loopback_namespace
-from harness.labs.forward_lab import A, C, forward_labs, routes
 from harness.peers.engines import IMAGE, NOBODY, engine_on
 from harness.peers.threaded_server import ThreadedServer
 

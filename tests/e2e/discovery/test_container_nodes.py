@@ -5,8 +5,8 @@ import json
 import pytest
 
 from harness.lab import inside, ip, wait_until
+from harness.labs.cluster.forward_lab import A, B, C, PORTS, forward_labs, route, routes
 from harness.labs.discovery_lab import login, router
-from harness.labs.forward_lab import A, B, C, PORTS, forward_labs, route, routes
 from harness.peers.docker_mock import Docker
 
 ENVIRONMENT = {"running_as_root", "descriptors_low", "memory_lock_limit", "cluster", "certificate"}

@@ -12,7 +12,7 @@ import pytest
 
 from harness.lab import SLOW, free_port, wait_until
 from harness.labs import traefik_lab
-from harness.labs.guards_lab import program
+from harness.labs.access.guards_lab import program
 from harness.labs.traefik_lab import (CLIENT, container, fetch, free_ports, labels, needs_traefik, run_import, serving,
                                       traefik, tree_of)
 from harness.peers.threaded_server import CallbackServer

@@ -6,10 +6,10 @@ import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import wait_until
+from harness.labs.cluster.shared_lab import PORT, Cluster, web
 from harness.labs.discovery_lab import login, router
+from harness.labs.sites_lab import APP, OK, sites_lab
 from harness.peers.docker_mock import Docker
-from harness.shared_lab import PORT, Cluster, web
-from harness.sites_lab import APP, OK, sites_lab
 
 ACME = 'acme = { directory = "internal"; };'
 ROUTERS = {"bare": {"entrypoints": "websecure"}, "tls": {"entrypoints": "websecure", "tls": "true"},

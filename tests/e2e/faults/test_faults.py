@@ -16,7 +16,7 @@ from harness.faults.hosts import Host
 from harness.faults.rig import Rig
 from harness.faults.rounds import Round, prepare, run_rounds
 from harness.lab import send_signal, wait_until
-from harness.labs.mirror_lab import libbpf
+from harness.labs.cluster.mirror_lab import libbpf
 
 FIRST_SEED = int(os.environ.get("AEGISLB_FAULT_SEED", "1"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("AEGISLB_SEEDS", "1")))

@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from harness.doors_lab import BOB, INSIDER, DoorsLab, paths
 from harness.lab import Process, wait_until
 from harness.labs import endpoints
-from harness.files_lab import FilesLab, Visitor, write_tree
+from harness.labs.access.doors_lab import BOB, INSIDER, DoorsLab, paths
+from harness.labs.files_lab import FilesLab, Visitor, write_tree
 
 # A stranger must never see the word "secret", in a body or as a name in a listing.
 TREE = {"index.html": "home", "open.txt": "open", "pub/a.txt": "open", "pub/app.js": "open", "login.html": "login",

@@ -6,9 +6,9 @@ import struct
 import pytest
 
 from harness import actors
-from harness.files_lab import MODIFIED, repoint, write_tree
 from harness.lab import SLOW, wait_until
 from harness.labs.dashboard_lab import URL, chromium
+from harness.labs.files_lab import MODIFIED, repoint, write_tree
 
 PAGE = '<!doctype html><link rel="icon" href="data:,"><h1></h1><script type="module" src="/assets/app.N.js"></script>'
 SCRIPT = """window.go = path => {

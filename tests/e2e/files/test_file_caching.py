@@ -2,8 +2,8 @@
 
 import pytest
 
-from harness.doors_lab import BOB, INSIDER, TUNNEL, DoorsLab, paths
-from harness.files_lab import write_tree
+from harness.labs.access.doors_lab import BOB, INSIDER, TUNNEL, DoorsLab, paths
+from harness.labs.files_lab import write_tree
 
 SITE = 'SITE files = { root = "www"; max_age = "1h"; listing = true; fallback = "/a.txt"; }; '
 CDN, ONLY_CDN = f'trusted_proxies = ["{TUNNEL}"]; ', f'allow = ["{TUNNEL}"]; '

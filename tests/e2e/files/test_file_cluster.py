@@ -4,10 +4,11 @@ import shutil
 
 import pytest
 
-from harness import release, shared_lab
+from harness import release
 from harness.actors import AEGISLB
-from harness.folder_lab import Client, folder_node, folder_nodes, make_folder, route  # noqa: F401
 from harness.lab import wait_until
+from harness.labs.cluster import shared_lab
+from harness.labs.files_lab import Client, folder_node, folder_nodes, make_folder, route  # noqa: F401
 from harness.peers.threaded_server import CallbackServer
 from harness.town import VIP
 

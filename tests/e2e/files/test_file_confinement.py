@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from harness.folder_lab import folder_node, has_landlock, make_folder, repoint, route  # noqa: F401
 from harness.lab import wait_until
-from harness.sandbox_lab import ProbedNode, write_file
+from harness.labs.files_lab import folder_node, has_landlock, make_folder, repoint, route  # noqa: F401
+from harness.labs.sandbox_lab import ProbedNode, write_file
 
 NOBODY = pwd.getpwnam("nobody")
 # Stands in for aegislb-files, and responds with the request.

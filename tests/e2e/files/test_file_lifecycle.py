@@ -11,8 +11,8 @@ import pytest
 
 from harness import release
 from harness.clock import Clock
-from harness.folder_lab import folder_node, make_folder, repoint, route  # noqa: F401
 from harness.lab import SLOW, send_signal, wait_until
+from harness.labs.files_lab import folder_node, make_folder, repoint, route  # noqa: F401
 from harness.processes import is_running
 from harness.storage import Storage
 from harness.wire import read_all

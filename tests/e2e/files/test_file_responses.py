@@ -12,7 +12,7 @@ from urllib.parse import quote, urljoin
 import pytest
 
 from harness.lab import wait_until
-from harness.files_lab import MODIFIED, MODIFIED_TEXT, PROTOCOLS, Visitor, files_lab, repoint, write_tree
+from harness.labs.files_lab import MODIFIED, MODIFIED_TEXT, PROTOCOLS, Visitor, files_lab, repoint, write_tree
 
 PAGE = {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8"}
 EARLIER, LATER = "Mon, 13 Nov 2023 22:13:20 GMT", "Wed, 15 Nov 2023 22:13:20 GMT"

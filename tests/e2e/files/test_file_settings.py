@@ -7,8 +7,8 @@ import subprocess
 import pytest
 
 from harness.actors import AEGISCTL, AEGISLB
-from harness.files_lab import Visitor, files_lab, write_tree
 from harness.lab import wait_until
+from harness.labs.files_lab import Visitor, files_lab, write_tree
 from harness.labs.mtls_lab import Daemon, unused_port
 from harness.peers.docker_mock import Docker
 

@@ -21,7 +21,7 @@ import pytest
 from harness import examples, release
 from harness.actors import AEGISCTL, AEGISLB, Recorder
 from harness.lab import SLOW, wait_until
-from harness.labs.acme_cluster import AcmeCluster
+from harness.labs.cluster.acme_cluster import AcmeCluster
 from harness.labs.process_lab import echo
 from harness.labs.upgrade_lab import Load, Upgraded
 from harness.peers.docker_mock import Docker

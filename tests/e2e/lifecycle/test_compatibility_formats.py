@@ -14,8 +14,8 @@ import pytest
 from harness import release
 from harness.actors import AEGISLB, Recorder
 from harness.lab import SLOW, wait_until
+from harness.labs.cluster.mirror_lab import PASSTHROUGH, Bed
 from harness.labs.installed_lab import join_tokens
-from harness.labs.mirror_lab import PASSTHROUGH, Bed
 from harness.release import install, start
 from harness.town import VIP, Node
 

@@ -6,7 +6,7 @@ test_compatibility_behavior.py compares single nodes.
 import pytest
 
 from harness import release
-from harness.labs.forward_lab import A, B, Handler, applications, forward_labs, route, routes
+from harness.labs.cluster.forward_lab import A, B, Handler, applications, forward_labs, route, routes
 
 POSTS, API = 'match = { method = "POST"; };', 'path = "/api";'
 UP, STOPPED, DRAINED = (f'backend = "{name}";' for name in "abc")

@@ -14,10 +14,10 @@ import pytest
 from harness import release
 from harness.actors import AEGISLB
 from harness.lab import SLOW, inside
-from harness.labs.forward_lab import A, B, CLIENT, forward_labs, route, routes
-from harness.labs.identity_lab import await_responders, machines, until
+from harness.labs.cluster.forward_lab import A, B, CLIENT, forward_labs, route, routes
+from harness.labs.cluster.identity_lab import await_responders, machines, until
+from harness.labs.cluster.shared_lab import CLOSED_PORT, USERS, MixedCluster, site, web
 from harness.processes import runs_program
-from harness.shared_lab import CLOSED_PORT, USERS, MixedCluster, site, web
 from harness.town import genkey
 
 BAN, VISITOR = "192.0.2.1/32", "198.51.100.7"

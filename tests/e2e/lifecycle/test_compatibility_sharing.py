@@ -10,8 +10,8 @@ import pytest
 
 from harness import release
 from harness.actors import AEGISLB
+from harness.labs.cluster.shared_lab import VIP, MixedCluster, Node
 from harness.processes import runs_program
-from harness.shared_lab import VIP, MixedCluster, Node
 
 pytestmark = pytest.mark.real_root
 

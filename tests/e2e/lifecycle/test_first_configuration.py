@@ -4,7 +4,7 @@ import os
 import re
 
 from harness.lab import wait_until
-from harness.labs.forward_lab import forward_labs
+from harness.labs.cluster.forward_lab import forward_labs
 from harness.socket_commands import socket_commands
 from harness.town import VIP
 

@@ -7,7 +7,7 @@ import pytest
 
 from harness import actors
 from harness.lab import wait_until
-from harness.labs.mirror_lab import Bed
+from harness.labs.cluster.mirror_lab import Bed
 from harness.labs.upgrade_lab import NEEDS_RESTART, Load, upgraded  # noqa: F401
 from harness.peers import handoff_relay
 

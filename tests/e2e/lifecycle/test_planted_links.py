@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.shared_lab import Cluster, Node
+from harness.labs.cluster.shared_lab import Cluster, Node
 
 pytestmark = pytest.mark.real_root
 

@@ -8,8 +8,8 @@ from h2.settings import SettingCodes
 
 from harness.lab import SANITIZED
 from harness.labs import h3_lab
+from harness.labs.cluster.phases_lab import LATE, WAYS, PhasesLab
 from harness.labs.endpoints import HOST, Testbed, loopback_namespace
-from harness.phases_lab import LATE, WAYS, PhasesLab
 
 
 def upload(client, length, last=False):

@@ -13,8 +13,8 @@ import pytest
 
 from harness.lab import SLOW, Process, wait_until
 from harness.labs.network_lab import problems
+from harness.labs.storage_lab import StorageLab
 from harness.processes import worker_threads
-from harness.storage_lab import StorageLab
 from harness.town import GATEWAY, VIP, genkey
 
 READING_COMMANDS = ["show info", "show problems", "show failures", "show cluster", "show certs", "show usage",

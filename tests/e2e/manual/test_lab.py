@@ -9,7 +9,7 @@ import urllib.request
 import pytest
 
 from harness.lab import SLOW, wait_until
-from harness.labs.mirror_lab import libbpf
+from harness.labs.cluster.mirror_lab import libbpf
 
 LAB = pathlib.Path(__file__).resolve().parents[3] / "contrib" / "lab" / "lab"
 

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from harness.lab import wait_until
+from harness.labs.cluster.shared_lab import Cluster, Node, web
 from harness.labs.installed_lab import TOP
-from harness.shared_lab import Cluster, Node, web
 
 # The machine has no systemd. This restart kills nginx, which leaves its socket, and then runs the recipe's override.
 SYSTEMCTL = """systemctl() {

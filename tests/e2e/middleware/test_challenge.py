@@ -9,7 +9,7 @@ import pytest
 
 from harness.lab import BALANCER, SLOW, wait_until
 from harness.labs import middleware_lab
-from harness.labs.protection_lab import Cluster, bans, request, start
+from harness.labs.access.protection_lab import Cluster, bans, request, start
 
 HTML = {"Accept": "text/html,*/*"}
 CHROMIUM, DRIVER = shutil.which("chromium"), shutil.which("chromedriver")

@@ -13,7 +13,7 @@ from harness import actors
 from harness.lab import SLOW
 from harness.labs import h3_lab
 from harness.labs.endpoints import Http1, loopback_namespace
-from harness.sites_lab import sites_lab
+from harness.labs.sites_lab import sites_lab
 
 BOTH = 'compress = { encodings = ["zstd", "gzip"]; };'
 ROUTES = {"/default": "compress = true;",

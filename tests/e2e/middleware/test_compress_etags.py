@@ -6,8 +6,8 @@ import pytest
 
 from harness.labs import h3_lab
 from harness.labs.endpoints import loopback_namespace
+from harness.labs.sites_lab import APP, sites_lab
 from harness.peers.healthy_applications import require_module
-from harness.sites_lab import APP, sites_lab
 
 MARKED = 'W/"x-aegislb"'
 BODY = b"text " * 400

@@ -7,7 +7,8 @@ import pytest
 
 from harness.lab import wait_until
 from harness.labs import h3_lab
-from harness.labs.guards_lab import DOMAIN, GUARDS, SPELLINGS, TIMEOUT, UNRESOLVED, Client, Sites, named_middleware
+from harness.labs.access.guards_lab import (DOMAIN, GUARDS, SPELLINGS, TIMEOUT, UNRESOLVED, Client, Sites,
+                                            named_middleware)
 
 
 def configuration(lab, node, weight):

@@ -12,8 +12,8 @@ import pytest
 from harness import actors, release
 from harness.lab import BALANCER, wait_until
 from harness.labs import dashboard_lab, middleware_lab
+from harness.labs.access.protection_lab import auth, bans, request, start
 from harness.labs.dashboard_lab import PASSWORD, act, basic, login, token, write_users
-from harness.labs.protection_lab import auth, bans, request, start
 from harness.labs.redis_lab import REDIS, Redis
 from harness.town import genkey
 

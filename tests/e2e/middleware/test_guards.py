@@ -16,9 +16,9 @@ import pytest
 
 from harness.lab import wait_until
 from harness.labs import h3_lab
+from harness.labs.access.guards_lab import (AUTH, DOMAIN, GUARDS, SPELLINGS, SSO, TIMEOUT, UNRESOLVED, Client, Echo,
+                                            Policy, Sites, guarded, named_middleware, program, serving)
 from harness.labs.dashboard_lab import basic, write_users
-from harness.labs.guards_lab import (AUTH, DOMAIN, GUARDS, SPELLINGS, SSO, TIMEOUT, UNRESOLVED, Client, Echo, Policy,
-                                     Sites, guarded, named_middleware, program, serving)
 from harness.labs.middleware_lab import check, joined
 from harness.labs.mtls_lab import Ca, Daemon, unused_port
 

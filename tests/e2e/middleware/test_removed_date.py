@@ -2,8 +2,8 @@
 
 import socketserver
 
+from harness.labs.sites_lab import APP, sites_lab
 from harness.peers.threaded_server import ThreadedServer
-from harness.sites_lab import APP, sites_lab
 
 
 class WithoutDate(socketserver.BaseRequestHandler):

@@ -10,7 +10,7 @@ import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import SLOW, wait_until
-from harness.labs.guards_lab import DOMAIN, TIMEOUT, Client, Echo, Sites, serving
+from harness.labs.access.guards_lab import DOMAIN, TIMEOUT, Client, Echo, Sites, serving
 from harness.labs.mtls_lab import Daemon, unused_port
 from harness.wire import connect, read_all
 

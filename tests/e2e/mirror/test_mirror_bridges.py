@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from harness.lab import inside, switch_only, wait_until
-from harness.labs.mirror_lab import PORT, PORT_TO_IPV6, SERVER_PORT, Bed, sysctl
+from harness.labs.cluster.mirror_lab import PORT, PORT_TO_IPV6, SERVER_PORT, Bed, sysctl
 from harness.town import VIP
 
 pytestmark = pytest.mark.skipif(not Path("/proc/sys/net/bridge").exists(), reason="needs br_netfilter")

@@ -15,7 +15,7 @@ import pytest
 from harness import release
 from harness.actors import AEGISLB
 from harness.lab import SLOW, Process, wait_until
-from harness.labs.mirror_lab import SERVER_PORT, Bed, Link
+from harness.labs.cluster.mirror_lab import SERVER_PORT, Bed, Link
 from harness.peers import bad_link
 
 pytestmark = pytest.mark.real_root

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from harness.lab import Process, wait_until
-from harness.labs.mirror_lab import PORT_TO_IPV6, Bed, Link, is_closed
+from harness.labs.cluster.mirror_lab import PORT_TO_IPV6, Bed, Link, is_closed
 
 pytestmark = pytest.mark.exclusive  # a worker that gets no CPU for 1 s releases the VIP
 COUNT, BATCH, BANNED = 10_000, 250, "10.10.10.51"

@@ -13,8 +13,8 @@ import traceback
 import pytest
 
 from harness.lab import SLOW, wait_until
-from harness.labs.mirror_lab import (
-    EVENTS, PASSTHROUGH, PORT, PORT_TO_IPV6, SEEDS, Bed, forget, is_closed, reset, sysctl)
+from harness.labs.cluster.mirror_lab import (EVENTS, PASSTHROUGH, PORT, PORT_TO_IPV6, SEEDS, Bed, forget, is_closed,
+                                             reset, sysctl)
 
 IMPATIENT = 7001
 LISTENER = f""", {{ name = "impatient"; mode = "tcp"; bind = ["*:{IMPATIENT}"]; default_backend = "app";

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from harness.lab import wait_until
-from harness.labs.mirror_lab import EVENTS, PASSTHROUGH, PORT, PORT_TO_IPV6, Bed, Link, is_closed, sysctl
+from harness.labs.cluster.mirror_lab import EVENTS, PASSTHROUGH, PORT, PORT_TO_IPV6, Bed, Link, is_closed, sysctl
 from harness.peers import sessions
 from harness.town import VIP
 

@@ -15,7 +15,7 @@ import pytest
 from harness import release
 from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import assert_within, wait_until
-from harness.labs.mirror_lab import SERVER_PORT, Bed
+from harness.labs.cluster.mirror_lab import SERVER_PORT, Bed
 from harness.metric_names import documented, exposed
 from harness.town import VIP
 

@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from harness.lab import wait_until
-from harness.labs.mirror_lab import PASSTHROUGH, PORT, PORT_TO_IPV6, REMOTE, REMOTE6, Bed, Link, sysctl
+from harness.labs.cluster.mirror_lab import PASSTHROUGH, PORT, PORT_TO_IPV6, REMOTE, REMOTE6, Bed, Link, sysctl
 from harness.nftables import has_synproxy
 from harness.peers.sessions import program
 

@@ -10,7 +10,7 @@ import time
 import pytest
 
 from harness.cases.mirror_situations import Situation, generate
-from harness.labs.mirror_lab import Bed
+from harness.labs.cluster.mirror_lab import Bed
 from harness.labs.promise_lab import keep_promise
 from harness.labs.situation_lab import SituationBed
 from harness.peers import sessions

@@ -6,7 +6,7 @@ import threading
 import pytest
 
 from harness.lab import wait_until
-from harness.labs.mirror_lab import PASSTHROUGH, PORT_TO_IPV6, Bed, is_closed
+from harness.labs.cluster.mirror_lab import PASSTHROUGH, PORT_TO_IPV6, Bed, is_closed
 from harness.town import VIP
 
 

@@ -7,7 +7,7 @@ import signal
 import time
 
 from harness.lab import wait_until
-from harness.labs.mirror_lab import PASSTHROUGH, Bed
+from harness.labs.cluster.mirror_lab import PASSTHROUGH, Bed
 from harness.town import VIP
 
 NEVER = 'mirror = true; mirror_after = "1h";'

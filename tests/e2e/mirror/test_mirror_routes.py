@@ -13,7 +13,7 @@ from harness import release
 from harness.actors import AEGISLB
 from harness.cases.mirror_situations import Situation
 from harness.lab import wait_until
-from harness.labs.mirror_lab import PORT, PORT_TO_IPV6, REMOTE, REMOTE6, SERVER_PORT, Bed, is_closed, sysctl
+from harness.labs.cluster.mirror_lab import PORT, PORT_TO_IPV6, REMOTE, REMOTE6, SERVER_PORT, Bed, is_closed, sysctl
 from harness.labs.situation_lab import SituationBed
 
 FAMILIES = [dict(port=PORT), dict(port=PORT_TO_IPV6, ipv6=True)]

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from harness.lab import wait_until
-from harness.labs.mirror_lab import PORT, PORT_TO_IPV6, REMOTE, Bed, Link, sysctl
+from harness.labs.cluster.mirror_lab import PORT, PORT_TO_IPV6, REMOTE, Bed, Link, sysctl
 from harness.nftables import has_synproxy
 
 TIMESTAMP_BYTES = 12

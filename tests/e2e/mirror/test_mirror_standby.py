@@ -8,7 +8,7 @@ import pytest
 
 from harness.cases.mirror_situations import Situation
 from harness.lab import wait_until
-from harness.labs.mirror_lab import Bed
+from harness.labs.cluster.mirror_lab import Bed
 from harness.labs.situation_lab import SituationBed
 from harness.town import VIP
 

@@ -1,6 +1,6 @@
 """A stop completes the handover of its VIPs, however short limits.graceful_stop is."""
 
-from harness.labs.mirror_lab import Bed
+from harness.labs.cluster.mirror_lab import Bed
 
 LATE = """, { name = "late"; mode = "tcp"; bind = ["*:7001"]; default_backend = "app";
               mirror = true; mirror_after = "1h"; }"""

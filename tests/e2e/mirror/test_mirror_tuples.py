@@ -7,7 +7,7 @@ import struct
 import pytest
 
 from harness.lab import inside, wait_until
-from harness.labs.mirror_lab import Bed, Link, forget, is_closed, reset, sysctl
+from harness.labs.cluster.mirror_lab import Bed, Link, forget, is_closed, reset, sysctl
 
 FIN, SYN, RST, ACK = 0x01, 0x02, 0x04, 0x10
 TCP_REPAIR, TCP_REPAIR_QUEUE, TCP_QUEUE_SEQ = 19, 20, 21

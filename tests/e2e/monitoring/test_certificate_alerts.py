@@ -18,7 +18,7 @@ from harness import release
 from harness.actors import AEGISLB
 from harness.clock import Clock
 from harness.lab import wait_until
-from harness.labs.acme_cluster import CA_ADDRESS, AcmeCluster
+from harness.labs.cluster.acme_cluster import CA_ADDRESS, AcmeCluster
 from harness.labs.monitoring_lab import show
 from harness.peers.api_mocks import Api, webhook
 from harness.town import VIP

@@ -12,8 +12,9 @@ import pytest
 from harness import release
 from harness.actors import AEGISCTL
 from harness.lab import ip, wait_until
+from harness.labs.cluster.forward_lab import (A, B, CHECKED, CLIENT, PORTS, Handler, applications, forward_labs, route,
+                                              routes)
 from harness.labs.discovery_lab import router
-from harness.labs.forward_lab import A, B, CHECKED, CLIENT, PORTS, Handler, applications, forward_labs, route, routes
 from harness.peers import api_mocks
 from harness.peers.docker_mock import Docker
 

@@ -5,10 +5,11 @@ import subprocess
 
 import pytest
 
-from harness import release, shared_lab
+from harness import release
 from harness.actors import AEGISLB
 from harness.faults.rig import write_certificate
 from harness.lab import SLOW, inside, wait_until
+from harness.labs.cluster import shared_lab
 from harness.labs.discovery_lab import HASH, login, node, router  # noqa: F401
 from harness.labs.monitoring_lab import ctl, show
 from harness.peers import api_mocks

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import BALANCER, SLOW, Process, inside, wait_until
-from harness.labs.anycast_lab import Fabric
+from harness.labs.cluster.anycast_lab import Fabric
 from harness.labs.monitoring_lab import ctl, faults, show, start
 from harness.peers import api_mocks, frames
 from harness.town import genkey

@@ -11,7 +11,7 @@ import pytest
 
 from harness.actors import AEGISCTL
 from harness.lab import BALANCER, SANITIZED, SLOW, inside, wait_until
-from harness.labs.protection_lab import CLIENT, Cluster, auth, bans, extra_address, request, start
+from harness.labs.access.protection_lab import CLIENT, Cluster, auth, bans, extra_address, request, start
 from harness.town import log_time
 
 TRAP = '{ path = "/trap"; auto_ban = { failures = 1; }; respond = { status = 403; }; }'

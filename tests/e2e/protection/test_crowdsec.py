@@ -14,10 +14,10 @@ import subprocess
 
 import pytest
 
-from harness.doors_lab import DoorsLab, Named
 from harness.lab import SLOW, wait_until
-from harness.labs.forward_lab import A, CLIENT, forward_labs
-from harness.labs.guards_lab import client_context
+from harness.labs.access.doors_lab import DoorsLab, Named
+from harness.labs.access.guards_lab import client_context
+from harness.labs.cluster.forward_lab import A, CLIENT, forward_labs
 from harness.peers import h2peer
 from harness.peers.crowdsec import FILES, CrowdSec, Feed, block, needs_crowdsec, write_program
 

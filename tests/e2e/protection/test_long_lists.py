@@ -7,8 +7,8 @@ import pytest
 
 from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import SANITIZED, SLOW
-from harness.shared_lab import Cluster, site, web
-from harness.sites_lab import STRANGER, VISITOR, sites_lab
+from harness.labs.cluster.shared_lab import Cluster, site, web
+from harness.labs.sites_lab import STRANGER, VISITOR, sites_lab
 
 COUNT = 10_000 if SANITIZED else 100_000  # ASan copies a list each time that libconfig extends it
 

@@ -17,7 +17,7 @@ from harness import release
 from harness.actors import AEGISLB
 from harness.clock import DAY, Clock
 from harness.lab import SLOW, inside, ip, wait_until
-from harness.labs.mirror_lab import libbpf
+from harness.labs.cluster.mirror_lab import libbpf
 from harness.peers.engines import Dockerd, Podman
 from harness.processes import successors
 from harness.town import VIP, Node, genkey

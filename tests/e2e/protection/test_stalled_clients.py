@@ -8,7 +8,8 @@ import time
 import pytest
 
 from harness import lab
-from harness.labs import apps_lab, endpoints, forward_lab
+from harness.labs import apps_lab, endpoints
+from harness.labs.cluster import forward_lab
 from harness.peers.holders import open_holders, send_byte, until
 
 STALL = 30

@@ -9,12 +9,13 @@ import time
 
 import pytest
 
-from harness import release, shared_lab
+from harness import release
 from harness.lab import wait_until
 from harness.labs import h3_lab
+from harness.labs.cluster import shared_lab
+from harness.labs.cluster.forward_lab import A, B, C, CHECKED, PORTS, Handler, applications, forward_labs, route, routes
+from harness.labs.cluster.layouts_lab import repeating
 from harness.labs.discovery_lab import login, router
-from harness.labs.forward_lab import A, B, C, CHECKED, PORTS, Handler, applications, forward_labs, route, routes
-from harness.layouts_lab import repeating
 from harness.peers.docker_mock import Docker
 from harness.restart.forwarder import Forwarder
 

@@ -10,8 +10,8 @@ import itertools
 import pytest
 
 from harness.lab import SLOW, wait_until
-from harness.labs.forward_lab import A, C, forward_labs, routes
-from harness.layouts_lab import SINGLE_CONF
+from harness.labs.cluster.forward_lab import A, C, forward_labs, routes
+from harness.labs.cluster.layouts_lab import SINGLE_CONF
 from harness.peers.engines import engine_on
 from harness.restart.containers import PORT, install_application, route_labels, server_command, service
 from harness.restart.traffic import Traffic

@@ -9,7 +9,7 @@ import pytest
 
 from harness.lab import SLOW, Process, inside, wait_until
 from harness.labs import h3_lab
-from harness.labs.forward_lab import A, PORTS, ForwardLab, routes
+from harness.labs.cluster.forward_lab import A, PORTS, ForwardLab, routes
 from harness.labs.quic_lab import needs_client, with_hosts
 from harness.peers.packaged_servers import program
 from harness.restart.service import Gunicorn

@@ -12,7 +12,7 @@ import pytest
 
 from harness import release
 from harness.lab import SLOW, assert_within, wait_until
-from harness.labs.forward_lab import A, forward_labs
+from harness.labs.cluster.forward_lab import A, forward_labs
 from harness.peers.engines import engine_on
 from harness.peers.packaged_applications import find
 from harness.restart.containers import PORT, install_application, server_command, service

@@ -9,13 +9,13 @@ import re
 
 import pytest
 
-from harness.access_lab import AccessLab
 from harness.cases.access_generator import (A, B, IDENTITY_HEADERS, LISTS, LOGINS, PATHS, matches, random_routers,
                                             random_routes, respell, sites_of)
-from harness.doors_lab import Named, doors_in
 from harness.examples import output_of
 from harness.lab import wait_until
-from harness.labs.guards_lab import serving
+from harness.labs.access.access_lab import AccessLab
+from harness.labs.access.doors_lab import Named, doors_in
+from harness.labs.access.guards_lab import serving
 from harness.labs.middleware_lab import Handler
 
 USERS = {"staff": ["alice", "bob"], "admins": ["alice", "dave"]}

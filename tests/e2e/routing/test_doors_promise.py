@@ -9,7 +9,7 @@ import re
 import pytest
 
 from harness.cases.sites_generator import REQUESTS, generate, sites_of
-from harness.doors_lab import BOB, DoorsLab
+from harness.labs.access.doors_lab import BOB, DoorsLab
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 2))))

@@ -6,9 +6,9 @@ from threading import Event
 
 import pytest
 
-from harness.doors_lab import BOB, DoorsLab
 from harness.examples import output_of
 from harness.lab import wait_until
+from harness.labs.access.doors_lab import BOB, DoorsLab
 from harness.labs.discovery_lab import router
 from harness.labs.mtls_lab import Daemon
 from harness.peers.docker_mock import Docker

@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 from harness.actors import AEGISCTL
-from harness.doors_lab import BOB, Door, DoorsLab, entries, paths
 from harness.examples import BLOCK, output_of
 from harness.lab import wait_until
+from harness.labs.access.doors_lab import BOB, Door, DoorsLab, entries, paths
 from harness.labs.discovery_lab import router as labels_of
 from harness.peers.docker_mock import Docker
 from harness.reference import TOP

@@ -3,8 +3,8 @@
 
 import pytest
 
-from harness.doors_lab import BOB, TUNNEL, DoorsLab, entries, paths
 from harness.lab import wait_until
+from harness.labs.access.doors_lab import BOB, TUNNEL, DoorsLab, entries, paths
 from harness.peers.docker_mock import Docker
 
 ADMIN = 'SITE path = "/admin"; PASSWORD APP'

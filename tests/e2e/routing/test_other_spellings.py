@@ -5,8 +5,8 @@ import resource
 
 import pytest
 
-from harness.doors_lab import BOB, INSIDER, DoorsLab, paths
 from harness.lab import wait_until
+from harness.labs.access.doors_lab import BOB, INSIDER, DoorsLab, paths
 
 SPELLINGS = "/Admin /ADMIN/x /admin.json /admin.php/x /Admin.en.php /index.php/admin /INDEX.PHP/Admin.js /admin /admin/"
 ENCODED = "/%41dmin /admin%2ejson /x/../admin.json /Admin/../x /index.php//admin /index.php;a/admin /Admin;a /Admin%2Fx"

@@ -2,8 +2,8 @@
 
 import pytest
 
-from harness.doors_lab import BOB, INSIDER, DoorsLab, entries, paths
-from harness.labs.guards_lab import TIMEOUT
+from harness.labs.access.doors_lab import BOB, INSIDER, DoorsLab, entries, paths
+from harness.labs.access.guards_lab import TIMEOUT
 
 DAILY = 'rate_limit = { requests = 3; per = "24h"; };'
 HOOK = 'path = "/hook"; PUBLIC'

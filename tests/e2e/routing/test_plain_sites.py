@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from harness.doors_lab import BOB, DoorsLab, entries, paths
 from harness.lab import wait_until
+from harness.labs.access.doors_lab import BOB, DoorsLab, entries, paths
 from harness.labs.discovery_lab import router
 from harness.peers.docker_mock import Docker
 

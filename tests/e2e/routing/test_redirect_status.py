@@ -2,8 +2,8 @@
 
 import pytest
 
-from harness.doors_lab import DoorsLab
 from harness.lab import wait_until
+from harness.labs.access.doors_lab import DoorsLab
 from harness.labs.discovery_lab import router
 from harness.peers.docker_mock import Docker
 

@@ -7,8 +7,8 @@ from base64 import b64encode
 
 import pytest
 
-from harness.doors_lab import BOB, INSIDER, DoorsLab, entries, paths
 from harness.lab import wait_until
+from harness.labs.access.doors_lab import BOB, INSIDER, DoorsLab, entries, paths
 from harness.labs.dashboard_lab import write_users
 from harness.labs.discovery_lab import router
 from harness.peers.docker_mock import Docker

@@ -12,8 +12,8 @@ import pytest
 
 from harness.cases.labels_generator import OTHER, generate_containers, generate_discovery
 from harness.cases.sites_generator import REQUESTS, A, B, generate, sites_of
-from harness.doors_lab import BOB, DoorsLab, paths
 from harness.lab import wait_until
+from harness.labs.access.doors_lab import BOB, DoorsLab, paths
 from harness.labs.discovery_lab import NO_DNS
 from harness.labs.mtls_lab import Daemon
 from harness.peers.docker_mock import Docker

@@ -5,9 +5,9 @@ import json
 
 import pytest
 
-from harness.doors_lab import BOB, INSIDER, STRANGER, TUNNEL, DoorsLab, paths
-from harness.folder_lab import folder_nodes
 from harness.lab import wait_until
+from harness.labs.access.doors_lab import BOB, INSIDER, STRANGER, TUNNEL, DoorsLab, paths
+from harness.labs.files_lab import folder_nodes
 from harness.peers.docker_mock import Docker
 from harness.town import VIP
 

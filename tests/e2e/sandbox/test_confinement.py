@@ -19,12 +19,12 @@ import pytest
 
 from harness import denials
 from harness.lab import SANITIZED, Process, libc, wait_until
-from harness.labs.acme_cluster import CA_ADDRESS
 from harness.labs.acme_lab import Cloudflare, Pebble
+from harness.labs.cluster.acme_cluster import CA_ADDRESS
+from harness.labs.sandbox_lab import HOOK_TOKEN, probed_node, write_file  # noqa: F401
 from harness.peers import docker_mock
 from harness.peers.threaded_server import CallbackServer
 from harness.processes import is_confined, keeper_of
-from harness.sandbox_lab import HOOK_TOKEN, probed_node, write_file  # noqa: F401
 
 HOST = "rbnk.uk"  # the certificate in the folder does not cover it
 DNS_TOKEN = "dns-token-7be04c1d92f6a8350e1b47c9d2a6f083"

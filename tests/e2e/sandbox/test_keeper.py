@@ -17,10 +17,10 @@ import pytest
 from harness import actors, release
 from harness.lab import SLOW, send_signal, wait_until
 from harness.labs.discovery_lab import Page
+from harness.labs.sandbox_lab import PORT, probed_node, write_file  # noqa: F401
 from harness.labs.upgrade_lab import Load, upgraded  # noqa: F401
 from harness.peers.threaded_server import ThreadedServer
 from harness.processes import is_confined, is_running, keeper_of
-from harness.sandbox_lab import PORT, probed_node, write_file  # noqa: F401
 from harness.town import GATEWAY
 
 

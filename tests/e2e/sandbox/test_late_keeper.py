@@ -11,9 +11,9 @@ import pytest
 
 from harness.lab import SLOW, send_signal, wait_until
 from harness.labs.discovery_lab import Page
+from harness.labs.sandbox_lab import probed_node  # noqa: F401
 from harness.peers.threaded_server import ThreadedServer
 from harness.processes import keeper_of
-from harness.sandbox_lab import probed_node  # noqa: F401
 
 PORT = 8082
 TLS = "tls = { verify = false; };"

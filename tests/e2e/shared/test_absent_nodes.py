@@ -5,7 +5,7 @@ import re
 import pytest
 
 from harness.lab import wait_until
-from harness.shared_lab import CLOSED_PORT, FRONT, USERS, VIP, Cluster, site, web
+from harness.labs.cluster.shared_lab import CLOSED_PORT, FRONT, USERS, VIP, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
 PROTECTED = site("wiki", 'auth = { users = "users"; realm = "Staff"; };')

@@ -3,7 +3,7 @@
 import pytest
 
 from harness.lab import wait_until
-from harness.shared_lab import USERS, Cluster, site, web
+from harness.labs.cluster.shared_lab import USERS, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
 

@@ -10,8 +10,8 @@ import time
 import pytest
 
 from harness.lab import wait_until
+from harness.labs.cluster.shared_lab import CLOSED_PORT, TLS, USERS, VIP, Cluster, site, web
 from harness.peers.threaded_server import CallbackServer, tls_context
-from harness.shared_lab import CLOSED_PORT, TLS, USERS, VIP, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
 PROTECTED = 'auth = { users = "users"; realm = "Staff"; };'

@@ -7,8 +7,8 @@ import pytest
 
 from harness import release
 from harness.lab import wait_until
+from harness.labs.cluster.shared_lab import USERS, VIP, Cluster, Node, site, web
 from harness.labs.installed_lab import TOP
-from harness.shared_lab import USERS, VIP, Cluster, Node, site, web
 
 pytestmark = pytest.mark.real_root
 

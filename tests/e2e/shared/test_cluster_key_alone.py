@@ -15,8 +15,8 @@ import pytest
 from nacl.signing import SigningKey
 
 from harness.lab import wait_until
+from harness.labs.cluster.shared_lab import CLOSED_PORT, USERS, Cluster, site, web
 from harness.peers.stranger import Stranger, pack, seal, unpack, unseal
-from harness.shared_lab import CLOSED_PORT, USERS, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
 STATUS, PROPOSAL, INDEX, MESSAGE = 320, 321, 322, 80

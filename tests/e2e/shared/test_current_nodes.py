@@ -8,7 +8,7 @@ import pytest
 from harness import release
 from harness.faults.rig import write_certificate
 from harness.lab import wait_until
-from harness.shared_lab import CLOSED_PORT, TLS, USERS, VIP, Cluster, site, web
+from harness.labs.cluster.shared_lab import CLOSED_PORT, TLS, USERS, VIP, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
 PROTECTED = site("www", 'auth = { users = "users"; realm = "Staff"; };')

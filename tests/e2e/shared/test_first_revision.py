@@ -11,8 +11,8 @@ import pytest
 from harness import release
 from harness.lab import wait_until
 from harness.labs.acme_lab import Pebble
+from harness.labs.cluster.shared_lab import USERS, VIP, Cluster, Node, site
 from harness.labs.installed_lab import TOP, installed_machines, join_tokens
-from harness.shared_lab import USERS, VIP, Cluster, Node, site
 
 pytestmark = pytest.mark.real_root
 

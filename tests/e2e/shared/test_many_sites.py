@@ -8,7 +8,7 @@ import time
 import pytest
 
 from harness import town
-from harness.shared_lab import Cluster, site, web
+from harness.labs.cluster.shared_lab import Cluster, site, web
 
 pytestmark = [pytest.mark.long, pytest.mark.real_root]
 NODES, SITES = int(os.environ.get("AEGISLB_NODES", "20")), 1000

@@ -6,8 +6,8 @@ import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import inside, wait_until
+from harness.labs.cluster.shared_lab import Cluster, Node, site, web
 from harness.peers.api_mocks import Api, webhook
-from harness.shared_lab import Cluster, Node, site, web
 
 pytestmark = pytest.mark.real_root
 

@@ -6,8 +6,8 @@ import itertools
 import pytest
 
 from harness.lab import inside, wait_until
+from harness.labs.cluster.shared_lab import CLOSED_PORT, PORT, TLS, Cluster, site, web
 from harness.peers.docker_mock import Docker
-from harness.shared_lab import CLOSED_PORT, PORT, TLS, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
 ENGINE_PORT, SHORT_LIVED_PORT = 2375, 8090

@@ -10,7 +10,7 @@ import re
 import pytest
 
 from harness.lab import inside, wait_until
-from harness.shared_lab import CLOSED_PORT, VIP, Cluster, site, web
+from harness.labs.cluster.shared_lab import CLOSED_PORT, VIP, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
 STATUS = 'status = { http = { bind = ["127.0.0.1:8081"]; }; };\n'

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.shared_lab import USERS, Cluster, site, web
+from harness.labs.cluster.shared_lab import USERS, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
 PROTECTED = 'auth = { users = "users"; };'

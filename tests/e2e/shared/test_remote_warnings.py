@@ -4,7 +4,7 @@ import pytest
 
 from harness.faults.rig import write_certificate
 from harness.lab import wait_until
-from harness.shared_lab import Cluster, site, web
+from harness.labs.cluster.shared_lab import Cluster, site, web
 
 pytestmark = pytest.mark.real_root
 MIRRORED = '{ name = "db"; mode = "tcp"; bind = ["*:5432"]; servers = ["10.10.10.103:5432"]; mirror = true; }'

@@ -2,7 +2,7 @@
 
 import pytest
 
-from harness.shared_lab import Cluster, web
+from harness.labs.cluster.shared_lab import Cluster, web
 
 pytestmark = pytest.mark.real_root
 

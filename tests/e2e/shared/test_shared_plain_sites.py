@@ -6,7 +6,7 @@ import http.client
 import pytest
 
 from harness.lab import SLOW, inside, wait_until
-from harness.shared_lab import VIP, Cluster, site, web
+from harness.labs.cluster.shared_lab import VIP, Cluster, site, web
 
 pytestmark = pytest.mark.real_root
 

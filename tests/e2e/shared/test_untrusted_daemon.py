@@ -8,9 +8,9 @@ import socketserver
 
 import pytest
 
+from harness.labs.cluster.shared_lab import Cluster, Node
 from harness.labs.installed_lab import TOP
 from harness.peers.threaded_server import ThreadedServer
-from harness.shared_lab import Cluster, Node
 
 pytestmark = pytest.mark.real_root
 

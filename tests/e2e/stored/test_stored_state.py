@@ -15,9 +15,9 @@ from harness.actors import AEGISLB
 from harness.clock import MINUTE, Clock
 from harness.lab import inside, wait_until
 from harness.labs.acme_lab import server_certificate
+from harness.labs.cluster.stored_lab import BANNED, CLIENT, DIRECTORY, FOLDER, LOGIN, StoredLab, releases_with
 from harness.peers.docker_mock import Docker
 from harness.peers.threaded_server import CallbackServer, tls_context
-from harness.stored_lab import BANNED, CLIENT, DIRECTORY, FOLDER, LOGIN, StoredLab, releases_with
 
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 

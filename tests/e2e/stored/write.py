@@ -18,9 +18,10 @@ from unittest import mock
 from harness import release
 from harness.lab import wait_until
 from harness.labs.acme_lab import Pebble
+from harness.labs.cluster.stored_lab import (ACME_HOSTS, BANNED, CLIENT, DIRECTORY, FOLDER, INTERNAL_HOSTS, LOGIN, USER,
+                                             StoredLab)
 from harness.labs.installed_lab import join_tokens
 from harness.peers.docker_mock import Docker
-from harness.stored_lab import ACME_HOSTS, BANNED, CLIENT, DIRECTORY, FOLDER, INTERNAL_HOSTS, LOGIN, USER, StoredLab
 from harness.town import VIP
 
 BANS = f"ban {BANNED} for 2h scanner; ban 2001:db8:bad::/64; ban {CLIENT}; unban {CLIENT}"

@@ -2,9 +2,9 @@
 
 import pytest
 
-from harness.doors_lab import DoorsLab, paths
 from harness.labs import h3_lab
-from harness.labs.forward_lab import A, B, Handler, forward_labs, route, routes
+from harness.labs.access.doors_lab import DoorsLab, paths
+from harness.labs.cluster.forward_lab import A, B, Handler, forward_labs, route, routes
 
 HSTS, YEAR, DAY = "strict-transport-security", "max-age=31536000", "max-age=86400"
 FORMS = [("true", YEAR), ('"1d"', DAY), ("false", None), ('"off"', None), ("0", None), ("{ }", YEAR),

@@ -11,7 +11,8 @@ import time
 import pytest
 
 from harness import lab
-from harness.labs import apps_lab, forward_lab, h3_lab
+from harness.labs import apps_lab, h3_lab
+from harness.labs.cluster import forward_lab
 from harness.labs.endpoints import Daemon, Testbed, loopback_namespace
 from harness.peers import threaded_server
 

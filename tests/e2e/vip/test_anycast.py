@@ -14,8 +14,8 @@ import pytest
 from harness import metric_names
 from harness.actors import AEGISLB
 from harness.lab import wait_until
-from harness.labs.anycast_lab import (ANYCAST, ANYCAST6, HTTP_PORT, Fabric, connect, connect_to, exchange, get, request,
-                                      shares)
+from harness.labs.cluster.anycast_lab import (ANYCAST, ANYCAST6, HTTP_PORT, Fabric, connect, connect_to, exchange, get,
+                                              request, shares)
 from harness.processes import held, worker_threads
 
 needs_bird = pytest.mark.skipif(not shutil.which("bird"), reason="bird2 is not installed")

@@ -2,7 +2,7 @@
 
 import dataclasses
 
-from harness.doors_lab import paths
+from harness.labs.access.doors_lab import paths
 from harness.labs.discovery_lab import router
 
 A, B = "a.example.test", "b.example.test"

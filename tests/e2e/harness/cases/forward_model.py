@@ -7,7 +7,7 @@ may serve that route.
 import itertools
 from collections import namedtuple
 
-from harness.labs.forward_lab import A, B
+from harness.labs.cluster.forward_lab import A, B
 
 WILDCARD = "*.aegisagent.ai"
 NOT_FOUND, UNAVAILABLE = "not found", "unavailable"

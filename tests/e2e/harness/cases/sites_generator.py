@@ -4,7 +4,7 @@ import dataclasses
 import itertools
 import re
 
-from harness.doors_lab import paths
+from harness.labs.access.doors_lab import paths
 
 A, B = "a.example.test", "b.example.test"
 PATHS = ["/admin", "/admin/logs", "/api", "/api/v1", "/.git"]

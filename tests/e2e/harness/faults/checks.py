@@ -11,7 +11,7 @@ from harness.faults.clients import Session
 from harness.faults.hosts import SITE
 from harness.faults.rig import OTHER_VIP
 from harness.lab import SLOW, assert_within
-from harness.labs.forward_lab import Connection
+from harness.labs.cluster.forward_lab import Connection
 
 PATIENCE_S = 30
 # These depend on how the tests are run.

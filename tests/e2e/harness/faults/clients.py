@@ -13,8 +13,8 @@ from harness.faults.bounds import LATE_S
 from harness.faults.hosts import DATABASE_PORT, SITE
 from harness.faults.observer import clock_time
 from harness.lab import SLOW, inside
-from harness.labs.forward_lab import CLIENT, Connection
-from harness.labs.mirror_lab import reset
+from harness.labs.cluster.forward_lab import CLIENT, Connection
+from harness.labs.cluster.mirror_lab import reset
 from harness.peers.checked_stream import PATTERN, PERIOD
 
 PAUSE_S = 0.15

@@ -14,7 +14,7 @@ from harness.faults import checks
 from harness.faults.actions import ACTIONS, register_in
 from harness.faults.revisions import Revisions
 from harness.faults.rounds import Round
-from harness.labs.forward_lab import Application, Connection, Handler
+from harness.labs.cluster.forward_lab import Application, Connection, Handler
 
 PORT = 8090
 HEALTH = 'health = { type = "http"; path = "/health"; interval = "300ms"; timeout = "20s"; fall = 2; rise = 1; };'

@@ -7,8 +7,8 @@ The values let the observer's main visitor pass most guards and conditions, so t
 
 import re
 
+from harness.labs.cluster.shared_lab import USERS
 from harness.reference import ENTRIES, TOP
-from harness.shared_lab import USERS
 
 ROUTE = "listeners.routes"
 FRIENDS, GUESTS, STRANGERS, PROXIES = (f"10.{number}.0.0/16" for number in range(20, 24))

@@ -15,9 +15,9 @@ from harness.history.edits import SERVER_IPS, text_of
 from harness.history.keys import FRIENDS, SERVICE
 from harness.history.servers import Mocks
 from harness.lab import SLOW, Network, Process, inside, ip, wait_until
+from harness.labs.cluster.shared_lab import USERS
 from harness.peers.docker_mock import Docker, container
 from harness.processes import is_running
-from harness.shared_lab import USERS
 from harness.wire import read_all
 
 CONTAINER_HOSTS = [f"{name}.example.org" for name in ("w", "x", "y", "z", "moved")]

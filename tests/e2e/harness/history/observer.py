@@ -24,7 +24,7 @@ from harness.history.edits import HOSTS, SPARE_PORTS
 from harness.history.nodes import CONTAINER_HOSTS
 from harness.history.servers import read_headers
 from harness.lab import SLOW, inside
-from harness.shared_lab import PASSWORD
+from harness.labs.cluster.shared_lab import PASSWORD
 
 FRIEND, GUEST, STRANGER, PROXY = range(20, 24)
 ATTEMPTS, PATIENCE = 60, 40 * SLOW  # a difference must outlast both; the differing probes share the attempts

@@ -15,7 +15,7 @@ import pytest
 from harness import lab
 from harness.cases.mirror_situations import FAILOVERS, REASONS
 from harness.lab import SLOW, wait_until
-from harness.labs.mirror_lab import is_closed
+from harness.labs.cluster.mirror_lab import is_closed
 from harness.labs.situation_lab import MIRROR_AFTER_S, SituationBed
 
 NOTICE_S = 1.5 * SLOW  # for a node to notice a change of its host, and to repair it or withdraw its confirmation

@@ -11,7 +11,7 @@ import subprocess
 import time
 
 from harness.lab import SLOW, Machine, inside, pace_by_acknowledgements, wait_until
-from harness.labs.mirror_lab import PORT, PORT_TO_IPV6, SERVER_PORT, Bed, sysctl
+from harness.labs.cluster.mirror_lab import PORT, PORT_TO_IPV6, SERVER_PORT, Bed, sysctl
 from harness.processes import is_running
 from harness.town import VIP, VIP6
 

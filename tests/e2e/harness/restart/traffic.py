@@ -17,7 +17,7 @@ import types
 
 from harness.lab import wait_until
 from harness.labs import h3_lab
-from harness.labs.forward_lab import Connection
+from harness.labs.cluster.forward_lab import Connection
 
 BODY_SIZES = (100, 100, 40_000)  # the last is too large for the proxy's replay buffer
 

@@ -16,8 +16,8 @@ import pytest
 from harness.actors import AEGISLB
 from harness.clock import Clock
 from harness.lab import SLOW, wait_until
-from harness.labs.acme_cluster import CA_ADDRESS, CLUSTER, COMMON, Member
 from harness.labs.acme_lab import Cloudflare
+from harness.labs.cluster.acme_cluster import CA_ADDRESS, CLUSTER, COMMON, Member
 from harness.labs.discovery_lab import router
 from harness.peers.docker_mock import Docker
 from harness.peers.threaded_server import CallbackServer

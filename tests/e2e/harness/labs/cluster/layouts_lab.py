@@ -10,7 +10,7 @@ import traceback
 import urllib.parse
 
 from harness.lab import SLOW, inside, ip_batch, wait_until
-from harness.labs.forward_lab import ForwardLab
+from harness.labs.cluster.forward_lab import ForwardLab
 
 LAYOUTS = ("single", "pair", "tiers")
 SOURCES = [f"10.10.10.{number}" for number in range(51, 59)]

@@ -14,7 +14,7 @@ from harness.lab import SLOW, Process, inside, wait_until
 from harness.peers.threaded_server import CallbackServer
 from harness.town import VIP, Node, Town
 
-FOLDER = Path(__file__).resolve().parents[1] / "stored"
+FOLDER = Path(__file__).resolve().parents[3] / "stored"
 # The first release that stored each kind of data. All releases have runtime changes, bans, voters and Docker routes.
 SINCE = {
     "acme": "da963d65", "traffic": "da963d65", "anycast": "da963d65", "dns": "da963d65",

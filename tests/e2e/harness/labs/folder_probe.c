@@ -1,6 +1,6 @@
 /* A library that is preloaded into aegislb-files. A request with the header "If-Probe: ACTION ARGUMENT" makes the
  * confined process attempt that action, and respond with the errno or 0. The proxy passes on only a few
- * headers, among them all that start with "If-". See folder_lab.py. */
+ * headers, among them all that start with "If-". See files_lab.py. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif

@@ -7,8 +7,8 @@ import shutil
 from unittest import mock
 
 from harness.actors import AEGISLB
-from harness.doors_lab import DoorsLab
 from harness.lab import wait_until
+from harness.labs.access.doors_lab import DoorsLab
 from harness.labs.mtls_lab import Daemon, unused_port
 from harness.peers.docker_mock import Docker
 from harness.town import genkey

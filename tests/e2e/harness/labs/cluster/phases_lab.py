@@ -7,8 +7,8 @@ import ssl
 
 from harness.lab import SLOW, inside, wait_until
 from harness.labs import endpoints, h3_lab
+from harness.labs.cluster.forward_lab import CLIENT, ForwardLab
 from harness.labs.endpoints import HOST
-from harness.labs.forward_lab import CLIENT, ForwardLab
 
 APPLICATION, SECURE, LATE = 9001, 9003, 9004
 TRUST = f'trusted_proxies = ["{CLIENT}"]; client_address = "header:X-Forwarded-For";'

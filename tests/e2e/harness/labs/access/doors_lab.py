@@ -10,8 +10,8 @@ import socket
 import subprocess
 
 from harness.actors import AEGISLB
+from harness.labs.access.guards_lab import TIMEOUT, Echo, Policy, client_context, serving
 from harness.labs.dashboard_lab import write_users
-from harness.labs.guards_lab import TIMEOUT, Echo, Policy, client_context, serving
 from harness.labs.middleware_lab import joined
 from harness.labs.mtls_lab import Ca, Daemon, unused_port
 

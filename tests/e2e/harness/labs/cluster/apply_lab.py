@@ -6,7 +6,7 @@ import subprocess
 
 from harness.actors import AEGISCTL
 from harness.lab import wait_until
-from harness.labs.identity_lab import machines
+from harness.labs.cluster.identity_lab import machines
 
 HASH = "$5$salt$Gcm6FsVtF/Qa77ZKD.iwsJlCVPY0XSMgLJL0Hnww/c1"
 SITE = """listeners = ( { name = "web"; mode = "http"; bind = 80; routes = (

@@ -16,7 +16,7 @@ from types import SimpleNamespace
 import pytest
 
 from harness.lab import SLOW, wait_until
-from harness.labs.acme_cluster import CLUSTER, COMMON, Member
+from harness.labs.cluster.acme_cluster import CLUSTER, COMMON, Member
 from harness.processes import is_running, successors
 
 HOOK_TOKEN = "hook-token-5f1c9a7e03b2"

@@ -1,0 +1,1 @@
+"""Setups for access rules, limits and bans."""

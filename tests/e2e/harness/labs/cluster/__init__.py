@@ -1,0 +1,1 @@
+"""Setups with several nodes."""

@@ -162,7 +162,7 @@ PAGE = """<script>(async () => {
 })()</script>"""
 
 
-class Page(apps_lab.Application):
+class Page(apps_lab.PathHandler):
     def do_GET(self):
         if self.path.startswith("/result?"):
             self.server.results = self.path.partition("?")[2].split(",")

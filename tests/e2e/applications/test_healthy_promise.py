@@ -73,7 +73,7 @@ class Server(ThreadedServer):
         return 200
 
 
-class Application:
+class Profile:
     """The properties of an application, and the schedule of its visitors' requests."""
 
     def __init__(self, chance, number):
@@ -131,7 +131,7 @@ def check_promise(towns, authority, layout, seed):
     chance, cases = random.Random(seed), {}
     with LayoutsLab(towns, authority, layout) as lab:
         for number in range(APPLICATIONS):
-            application = Application(chance, number)
+            application = Profile(chance, number)
             site = lab.add(f"app{number}", partial(Server, application), application.binding)
             cases[f"{site.name} ({application})"] = partial(application.visit, site)
         lab.start()

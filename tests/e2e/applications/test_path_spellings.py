@@ -50,7 +50,7 @@ RULES = {
 CASES = [case for case in itertools.product(WAYS, REACHES, RULES) if case[::2] != ("labels", "block")]
 
 
-class Application:
+class Framework:
     """`pages` has the name of the page for each spelling that leads to one, by a direct request."""
 
     def __init__(self, name, port):
@@ -130,7 +130,7 @@ def publish(lab, sites, *others, has_rule=True):
 @pytest.fixture(scope="module")
 def applications(network, tmp_path_factory):
     with admin_applications(network.machines["client"], tmp_path_factory.mktemp("applications")) as ports:
-        yield {name: Application(name, port) for name, port in ports.items()}
+        yield {name: Framework(name, port) for name, port in ports.items()}
 
 
 @pytest.fixture(scope="module")

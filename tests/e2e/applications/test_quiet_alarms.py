@@ -256,7 +256,7 @@ def start_sites(lab, stack):
     """Starts the installed applications. Returns the reason for each site that is left out."""
     entries, missing = [], {}
     for number, (name, (start, *_)) in enumerate(SITES.items()):
-        app = apps.Application(stack, lab.namespace, lab.folder / name, 9200 + 2 * number)
+        app = apps.RealApplication(stack, lab.namespace, lab.folder / name, 9200 + 2 * number)
         try:
             keys = start(app) or ""
             entries.append(f'{{ host = "{app.host}"; servers = ["{app.address}"]; {keys} }}')

@@ -11,7 +11,7 @@ from harness import lab
 from harness.labs import apps_lab
 
 
-class Refusing(apps_lab.Application):
+class Refusing(apps_lab.PathHandler):
     """Python's http.server. /unread/STATUS leaves the body in the connection, and /read/STATUS consumes it."""
 
     def serve(self):

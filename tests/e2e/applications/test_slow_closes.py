@@ -150,7 +150,7 @@ def test_blocked_server_that_closes_an_idle_connection_is_retried(bed, method, p
 
 
 def test_query_is_retried_after_an_immediate_close(bed):
-    class Closing(apps_lab.Application):
+    class Closing(apps_lab.PathHandler):
         def do_QUERY(self):
             self.server.bodies.append(self.read_body())
             self.close_connection = len(self.server.bodies) == 1

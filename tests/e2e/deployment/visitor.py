@@ -39,7 +39,7 @@ def chromium(folder, root_certificate, *more_arguments):
         yield driver
 
 
-class Application:
+class BrowserSession:
     """use() opens the application at the first call. Every call does a piece of work in it and checks the result."""
 
     needs = None
@@ -72,7 +72,7 @@ class Application:
         wait_until(lambda: text in self.evaluate("document.body.innerText"), seconds, f"{text!r} in the {self.name}")
 
 
-class Dashboard(Application):
+class Dashboard(BrowserSession):
     def open(self):
         self.driver.get("https://aegis.rbnk.uk/")
         assert self.driver.current_url == "https://aegisagent.ai/"
@@ -86,7 +86,7 @@ class Dashboard(Application):
         return self.evaluate("counters.opens")
 
 
-class Editor(Application):
+class Editor(BrowserSession):
     needs = "code-server"
 
     def open(self):
@@ -109,7 +109,7 @@ class Editor(Application):
         wait_until(saved, 60, "the saved file")
 
 
-class Notebook(Application):
+class Notebook(BrowserSession):
     needs = "streamlit"
 
     def open(self):
@@ -124,7 +124,7 @@ class Notebook(Application):
                    "the uploaded picture")
 
 
-class Desktop(Application):
+class Desktop(BrowserSession):
     def open(self):
         self.driver.get("https://vnc.aegisagent.ai/vnc.html?autoconnect=1&reconnect=1&reconnect_delay=200")
 
@@ -136,7 +136,7 @@ class Desktop(Application):
         wait_until(typed, 30, "a command on the desktop")
 
 
-class Intel(Application):
+class Intel(BrowserSession):
     needs = "oauth2-proxy"
     URL = "https://intel.aegisagent.ai/?report=7&format=text"
 

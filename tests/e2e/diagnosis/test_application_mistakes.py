@@ -12,7 +12,7 @@ APP = 9100
 OK = "200 OK\r\nContent-Length: 2\r\n\r\nok"
 
 
-class Application(socketserver.BaseRequestHandler):
+class MistakeHandler(socketserver.BaseRequestHandler):
     def handle(self):
         response = self.server.lab.page if self.request.recv(65536).startswith(b"GET /page ") else OK
         self.request.sendall(b"HTTP/1.1 " + response.replace("\r\n", "\r\nConnection: close\r\n", 1).encode())
@@ -21,7 +21,7 @@ class Application(socketserver.BaseRequestHandler):
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory):
     with loopback_namespace() as namespace, DiagnosisLab(namespace, tmp_path_factory.mktemp("mistakes")) as made:
-        made.others.append(ThreadedServer(("127.0.0.1", APP), Application, None, lab=made))
+        made.others.append(ThreadedServer(("127.0.0.1", APP), MistakeHandler, None, lab=made))
         yield made
         made.release()
 

@@ -101,7 +101,7 @@ def localize(text, pem):
 
 # --- the servers ---
 
-class Application(socketserver.BaseRequestHandler):
+class ReportingHandler(socketserver.BaseRequestHandler):
     """Speaks HTTP/1.1, with or without PROXY and TLS. It reports its address and the target, or fails on request."""
 
     def handle(self):
@@ -206,7 +206,7 @@ class BehaviorLab(contextlib.ExitStack):
         self.samples[r"\.(pem|crt|cer|key)$"] = self.pem.read_text()  # also as the CA of clients and servers
         self.client = ssl._create_unverified_context(certfile=self.pem)
         self.machine = self.enter_context(loopback_namespace())
-        self.enter_context(ThreadedServer(("", SERVER_PORT), Application, context=tls_context(self.pem, self.pem)))
+        self.enter_context(ThreadedServer(("", SERVER_PORT), ReportingHandler, context=tls_context(self.pem, self.pem)))
 
     def write(self, text):
         """Returns a configuration file in a new folder."""

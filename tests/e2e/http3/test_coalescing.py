@@ -16,7 +16,7 @@ POST = """return Promise.all(arguments[0].map(host =>
     fetch(`https://${host}/`, {method: "POST", body: "!", credentials: "include"}).then(r => r.text(), String)))"""
 
 
-class Application(apps_lab.Application):
+class CoalescingHandler(apps_lab.PathHandler):
     def begin(self, status=200, **headers):
         super().begin(status, Content_Type="text/html", Cache_Control="no-store", **headers,
                       Access_Control_Allow_Origin=self.headers["Origin"], Access_Control_Allow_Credentials="true")
@@ -29,7 +29,7 @@ def bed(authority, tmp_path):
     pem = tmp_path / "site.pem"
     pem.write_text("".join((authority.folder / f"aegis-01.{part}").read_text() for part in ("pem", "key")))
     with apps_lab.open_bed("aegislb", authority, tmp_path) as bed:
-        bed.application(handler=Application)
+        bed.application(handler=CoalescingHandler)
         bed.balancer = Daemon(bed, text=f"""
             listeners = ( {{ name = "web"; mode = "http"; bind = ["127.0.0.1:443"]; quic = true; coalescing = false;
                              tls = {{ certificates = ["{pem}"]; }}; routes = ( {{ backend = "app"; }} ); }} );

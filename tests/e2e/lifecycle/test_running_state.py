@@ -22,7 +22,7 @@ from harness.processes import is_running
 from harness.wire import read_all
 
 
-class Application(http.server.BaseHTTPRequestHandler):
+class AddressHandler(http.server.BaseHTTPRequestHandler):
     """Responds with its own address, and the client's address and port."""
 
     protocol_version = "HTTP/1.1"
@@ -108,7 +108,7 @@ def node():
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/tmp")))
         servers = []
         for address in ("127.0.0.2", "127.0.0.3"):
-            server = stack.enter_context(http.server.ThreadingHTTPServer((address, 0), Application))
+            server = stack.enter_context(http.server.ThreadingHTTPServer((address, 0), AddressHandler))
             threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
             stack.callback(server.shutdown)
             servers.append(f"{address}:{server.server_port}")

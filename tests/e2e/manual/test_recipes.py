@@ -45,7 +45,7 @@ APPLICATIONS = {
 }
 
 
-class Application(http.server.BaseHTTPRequestHandler):
+class JsonHandler(http.server.BaseHTTPRequestHandler):
     """Describes each request in JSON. It echoes a WebSocket's bytes, and holds a request for /slow until told."""
 
     protocol_version = "HTTP/1.1"
@@ -88,7 +88,7 @@ class Recipe(Site):
         servers = re.findall(r'"([\d.]+):(\d+)"', text)
         for address in {LAN, INTERNET, *(address for address, _ in servers)} - {"127.0.0.1"}:
             ip(f"address add {address}/32 dev lo")
-        self.others = [ThreadedServer((address, int(port)), Database if port == "5432" else Application, held=self.held)
+        self.others = [ThreadedServer((address, int(port)), Database if port == "5432" else JsonHandler, held=self.held)
                        for address, port in servers]
         (folder / "users").write_text("alice:" + examples.output_of("openssl", "passwd", "-6", "secret"))
         text = text.replace("/etc/aegislb", str(folder)).replace(USER, "")

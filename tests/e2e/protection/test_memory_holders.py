@@ -20,7 +20,7 @@ MIB = 1 << 20
 BLOCK = bytes(MIB)
 
 
-class Application(apps_lab.Application):
+class HoldingHandler(apps_lab.PathHandler):
     def do_POST(self):
         self.server.release.wait()
         self.reply(b"%d" % len(self.read_body()))
@@ -37,7 +37,7 @@ class Application(apps_lab.Application):
 def holders(authority, tmp_path):
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-    with open_holders(authority, tmp_path, Application) as holders:
+    with open_holders(authority, tmp_path, HoldingHandler) as holders:
         holders.application.release = threading.Event()
         yield holders
         holders.application.release.set()
@@ -121,7 +121,7 @@ def test_distant_download_keeps_megabytes_in_flight(holders, kind):
         lab.ip(f"link set near netns {daemon.pid}")
         lab.ip("address add 10.0.0.2/24 dev far")
         lab.ip("link set far up txqueuelen 10000")
-        bed.application(address="10.0.0.2", handler=Application)
+        bed.application(address="10.0.0.2", handler=HoldingHandler)
     lab.ip("address add 10.0.0.1/24 dev near")
     lab.ip("link set near up txqueuelen 10000")
     bed.backends["curl"] = lab.Process(far, bed.folder / "curl", "curl", "-s", "--noproxy", "*", "-o", "/dev/null",

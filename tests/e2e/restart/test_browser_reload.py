@@ -12,7 +12,7 @@ from harness.lab import SLOW, wait_until
 from harness.labs.dashboard_lab import chromium
 from harness.labs.discovery_lab import NO_DNS
 from harness.labs.endpoints import Daemon
-from harness.peers.healthy_applications import PASSWORD, Application
+from harness.peers.healthy_applications import PASSWORD, RealApplication
 from harness.peers.packaged_servers import listens, program
 
 ENTER, CONTROL = "\ue007", "\ue009"
@@ -23,7 +23,7 @@ def find(browser, selector):
     return browser.driver.find_element("css selector", selector)
 
 
-class Streamlit(Application):
+class Streamlit(RealApplication):
     def start(self):
         self.write("notebook.py", "import streamlit\nstreamlit.text('received ' + streamlit.text_input('Note'))\n")
         return self.serve(f"""{program('streamlit', 'streamlit')} run notebook.py --server.address 127.0.0.1
@@ -38,7 +38,7 @@ class Streamlit(Application):
         browser.wait("body", f"received {text}")
 
 
-class CodeServer(Application):
+class CodeServer(RealApplication):
     def start(self):
         path = program("code-server", "code-server")
         for name in ("project", "data/User"):

@@ -9,7 +9,7 @@ import ssl
 import pytest
 
 from harness.lab import BALANCER, SLOW, Process, wait_until
-from harness.labs.middleware_lab import Application, AuthService, LoopbackServer, Site, check
+from harness.labs.middleware_lab import AuthService, EchoHandler, LoopbackServer, Site, check
 from harness.labs.mtls_lab import Ca
 from harness.labs.upgrade_lab import Upgraded
 from harness.peers.dnsmasq import Dnsmasq
@@ -67,7 +67,7 @@ def start_tls_servers(site):
         "--tls-port", "6379", "--tls-cert-file", pem, "--tls-key-file", pem, "--tls-auth-clients", "no",
         "--save", "", "--dir", str(site.folder))
     LoopbackServer(site, 9092, AuthService, context)
-    return LoopbackServer(site, 9443, Application, context)
+    return LoopbackServer(site, 9443, EchoHandler, context)
 
 
 def check_protection(site, secure):

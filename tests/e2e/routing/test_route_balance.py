@@ -42,7 +42,7 @@ const socket = url => new Promise(done => {
 </script>"""
 
 
-class Application(middleware_lab.Handler):
+class NodeNameHandler(middleware_lab.Handler):
     """Responds with the name of its node, over HTTP or a WebSocket."""
 
     def serve(self):
@@ -62,7 +62,7 @@ class Application(middleware_lab.Handler):
 def start_services(site):
     results = []
     for node in NODES:
-        server = ThreadedServer(("", 8080), Application, machine=site.machine(node), node=node, results=results)
+        server = ThreadedServer(("", 8080), NodeNameHandler, machine=site.machine(node), node=node, results=results)
         site.others.append(server)
     return results
 

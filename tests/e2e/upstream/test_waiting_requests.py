@@ -120,7 +120,7 @@ def test_get_that_moves_leaves_the_other_streams_of_its_connection(authority, tm
 def test_get_leaves_a_server_whose_link_is_down(site):
     for name in ("aegis-01", "aegis-02"):
         with lab.inside(site.machine(name)):
-            site.others.append(threaded_server.ThreadedServer(("0.0.0.0", 8080), apps_lab.Application, name=name))
+            site.others.append(threaded_server.ThreadedServer(("0.0.0.0", 8080), apps_lab.PathHandler, name=name))
     serve(site, {"app": 'servers = ["10.10.10.103:8080", "10.10.10.104:8080"]; balance = "first";'})
     with lab.inside(site.machine("balancer")):
         assert ask("app")[0] == "aegis-01 app"

@@ -28,7 +28,7 @@ FIXED_GATEWAY = f'gateway = "{GATEWAY}";'
 QUIET_S = 9  # longer than any of these faults takes to move a VIP
 
 
-class Application(socketserver.BaseRequestHandler):
+class RankingHandler(socketserver.BaseRequestHandler):
     def handle(self):
         while self.request.recv(65536):
             self.request.sendall(self.server.name.encode())
@@ -55,7 +55,7 @@ class Site:
                      "address add 2001:db8:99::2/64 dev eth0 nodad", "route add ::/0 via 2001:db8:99::1")
         for node in town.nodes.values():
             self.ip(node, f"route add ::/0 via {GATEWAY6}")
-            stack.enter_context(ThreadedServer(("127.0.0.1", 9000), Application, machine=self.machine(node),
+            stack.enter_context(ThreadedServer(("127.0.0.1", 9000), RankingHandler, machine=self.machine(node),
                                                name=node.name))
 
     def start(self):

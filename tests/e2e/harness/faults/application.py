@@ -20,7 +20,7 @@ http { access_log off; client_body_temp_path t; proxy_temp_path t; fastcgi_temp_
 """)
 
 
-class Application(Process):
+class ApplicationProcess(Process):
     def __init__(self, machine, folder, name):
         folder.mkdir(exist_ok=True)
         (folder / "pid").unlink(missing_ok=True)

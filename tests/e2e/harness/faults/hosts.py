@@ -16,8 +16,8 @@ from string import Template
 from harness import town
 from harness.actors import AEGISCTL
 from harness.clock import Clock
-from harness.faults.application import Application
 from harness.faults import bounds
+from harness.faults.application import ApplicationProcess
 from harness.lab import SLOW, Machine, Process, inside, ip_batch, wait_until
 from harness.labs.installed_lab import join_tokens
 from harness.labs.network_lab import nft
@@ -141,7 +141,7 @@ class Host(town.Node):
         if self.town.notes:
             self.town.notes.start_on(self)
         if self.role == "backend" and not self.application:
-            self.application = Application(self.town.machine(self.name), self.folder / "application", self.name)
+            self.application = ApplicationProcess(self.town.machine(self.name), self.folder / "application", self.name)
 
     def stop_application(self):
         if self.town.notes:

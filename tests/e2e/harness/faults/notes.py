@@ -14,7 +14,7 @@ from harness.faults import checks
 from harness.faults.actions import ACTIONS, register_in
 from harness.faults.revisions import Revisions
 from harness.faults.rounds import Round
-from harness.labs.cluster.forward_lab import Application, Connection, Handler
+from harness.labs.cluster.forward_lab import Connection, CrashableServer, Handler
 
 PORT = 8090
 HEALTH = 'health = { type = "http"; path = "/health"; interval = "300ms"; timeout = "20s"; fall = 2; rise = 1; };'
@@ -103,7 +103,7 @@ class Notes:
     def start_on(self, host):
         site = self.sites[host.role]
         if host not in self.running:
-            self.running[host] = server = Application(host, PORT, type("Handler", (NotesHandler,), dict(site=site)))
+            self.running[host] = server = CrashableServer(host, PORT, type("Handler", (NotesHandler,), dict(site=site)))
             site.copies += [server] * (host.node != site.home)
 
     def stop_on(self, host):

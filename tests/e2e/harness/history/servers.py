@@ -28,7 +28,7 @@ def read_headers(file):
     return headers
 
 
-class Application(socketserver.BaseRequestHandler):
+class SeenHandler(socketserver.BaseRequestHandler):
     """Accepts PROXY headers, TLS, HTTP/1 and HTTP/2 on one port. The header X-Seen describes what has arrived."""
 
     def handle(self):
@@ -102,7 +102,7 @@ class Application(socketserver.BaseRequestHandler):
             ("content-length", str(len(content)))], content
 
 
-class Redis(Application):
+class Redis(SeenHandler):
     """Keeps the login of each open connection, and fails every count."""
 
     def serve(self, s, file):
@@ -145,7 +145,7 @@ class Mocks(contextlib.ExitStack):
         self.tls.verify_mode, self.tls.num_tickets = ssl.CERT_OPTIONAL, 0
         self.tls.set_alpn_protocols(["http/1.1", "h2"])
         self.tls.sni_callback = lambda s, name, _: setattr(s, "name", name)
-        for port, handler in (8000, Application), (8001, Application), (8002, Application), (8004, Redis):
+        for port, handler in (8000, SeenHandler), (8001, SeenHandler), (8002, SeenHandler), (8004, Redis):
             self.enter_context(QuietServer(("0.0.0.0", port), handler, machine=machine, mocks=self))
         for port in 5301, 5302:
             with inside(machine):

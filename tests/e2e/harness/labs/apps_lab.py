@@ -34,7 +34,7 @@ CADDY_OPTIONS = """{{
 """
 
 
-class Application(http.server.BaseHTTPRequestHandler):
+class PathHandler(http.server.BaseHTTPRequestHandler):
     """The path selects a behaviour, and the query is the length of its pause in seconds."""
 
     protocol_version = "HTTP/1.1"
@@ -118,7 +118,7 @@ class Bed(actors.Site):
         path.write_text("".join((folder / f"{name}.{part}").read_text() for part in ("pem", "key")))
         return path
 
-    def application(self, port=8080, name="app", tls=False, address="127.0.0.1", handler=Application):
+    def application(self, port=8080, name="app", tls=False, address="127.0.0.1", handler=PathHandler):
         family = socket.AF_INET6 if ":" in address else socket.AF_INET
         server = type("Server", (threaded_server.ThreadedServer,), {"address_family": family})
         context = threaded_server.tls_context(self.server_pem, self.server_pem) if tls is True else tls

@@ -53,7 +53,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     do_POST = do_HEAD = do_OPTIONS = do_GET
 
 
-class Application(Handler):
+class EchoHandler(Handler):
     def serve(self) -> None:
         if self.path.startswith("/status/"):
             self.respond(int(self.path[8:11]), b"original", "Retry-After: 7", "X-Debug: trace")
@@ -108,7 +108,7 @@ class Balancer(actors.Balancer):
 
 class Site(actors.Site):
     def start(self, text: str) -> None:
-        self.app, self.auth = LoopbackServer(self, APP, Application), LoopbackServer(self, AUTH, AuthService)
+        self.app, self.auth = LoopbackServer(self, APP, EchoHandler), LoopbackServer(self, AUTH, AuthService)
         self.balancer = Balancer(self, text=text)
 
     def request(self, host: str, line: str = "GET /", headers: dict[str, str] | None = None, body: str | None = None,

@@ -1,6 +1,6 @@
 """Real applications as packaged, each with the settings that it needs behind a proxy.
 
-A starter takes an Application, starts its programs, and returns any further keys of its `sites` entry.
+A starter takes a RealApplication, starts its programs, and returns any further keys of its `sites` entry.
 Update checks, telemetry and peer discovery are off.
 """
 
@@ -19,7 +19,7 @@ from harness.peers.packaged_servers import program
 USER, PASSWORD = "alice", "correct-horse"
 
 
-class Application:
+class RealApplication:
     """The ExitStack `stack` ends the programs. `port + 1` is free for a second one."""
 
     def __init__(self, stack, machine, folder, port):

@@ -89,7 +89,7 @@ def until(client, condition):
 
 
 @contextlib.contextmanager
-def open_holders(authority, folder, handler=apps_lab.Application):
+def open_holders(authority, folder, handler=apps_lab.PathHandler):
     with apps_lab.open_bed("aegislb", authority, folder) as bed:
         holders = Holders(bed)
         holders.application = bed.application(handler=handler)

@@ -14,7 +14,7 @@ HTTP = '{ type = "http"; path = "/health"; interval = "1h"; timeout = "20s"; }'
 BEGINS, ENDS, EXPIRES = "app has no ready server", "app has a ready server", "app has not recovered within"
 
 
-class Application(ThreadedServer):
+class StatusServer(ThreadedServer):
     """Responds with `status`. Its /health blocks while `is_quick` is clear, and /crash closes the connection."""
 
     def __init__(self, machine, address, status, handler=CallbackHandler):
@@ -56,7 +56,7 @@ class Node:
             health='interval = "1h";', graceful_stop="5m", more=more)
 
     def application(self, address=ONE, status=200, handler=CallbackHandler):
-        self.site.others.append(Application(self.machine, address, status, handler))
+        self.site.others.append(StatusServer(self.machine, address, status, handler))
         return self.site.others[-1]
 
     def count(self, text):

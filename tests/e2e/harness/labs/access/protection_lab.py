@@ -36,7 +36,7 @@ def bans(node: Any) -> dict[str, dict[str, Any]]:
 
 def start(site: actors.Site, routes: str, listener: str = "", more: str = "") -> actors.Balancer:
     """Starts one node that takes the client's address from X-Forwarded-For."""
-    middleware_lab.LoopbackServer(site, middleware_lab.APP, middleware_lab.Application)
+    middleware_lab.LoopbackServer(site, middleware_lab.APP, middleware_lab.EchoHandler)
     site.balancer = middleware_lab.Balancer(site, text=f"""
         listeners = ( {{ name = "web"; mode = "http"; bind = ["*:80"]; trusted_proxies = ["{CLIENT}", "198.18.0.0/24"];
                          client_address = "header:X-Forwarded-For"; {listener}

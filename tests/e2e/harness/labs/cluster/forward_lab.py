@@ -90,7 +90,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class Application(ThreadedServer):
+class CrashableServer(ThreadedServer):
     """A server with keep-alive. crash() closes every socket at once, as the death of a process does."""
 
     def __init__(self, node, port, handler=Handler):
@@ -253,7 +253,7 @@ class ForwardLab:
         self.settle()
 
     def start_application(self, node, host, handler=Handler):
-        self.applications[node.name, host] = Application(node, PORTS[host], handler)
+        self.applications[node.name, host] = CrashableServer(node, PORTS[host], handler)
         return self.applications[node.name, host]
 
     def stop_application(self, node, host):

@@ -58,7 +58,7 @@ def web(*sites, mark="base", https="", listeners=""):
             f'listeners = ( {{ name = "https"; {TLS} {https} }} {listeners and ", " + listeners} );\n')
 
 
-class Application(socketserver.StreamRequestHandler):
+class NamingHandler(socketserver.StreamRequestHandler):
     """Responds with the machine's name. /echo switches to a protocol that returns each line."""
 
     def handle(self):
@@ -98,7 +98,7 @@ class Node:
         return self.machines.nodes[self.name].log()
 
     def listen(self, port=PORT, address="127.0.0.1"):
-        return ThreadedServer((address, port), Application, machine=self.machine, name=self.name)
+        return ThreadedServer((address, port), NamingHandler, machine=self.machine, name=self.name)
 
     def configure(self, shared, more=""):
         """The slow profile lets a node stall for seconds without a failover."""

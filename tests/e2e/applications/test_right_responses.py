@@ -131,8 +131,10 @@ def test_credentials_in_the_query_are_masked(bed):
 
 @pytest.mark.parametrize("keys, name, value, status", [
     ("compress = true;", "If-None-Match", 'W/"{}-aegislb"', "200"),
-    ('headers = { request_set = ( { name = "Cookie"; regex = "b=1"; replacement = ""; } ); };', "Cookie", "a={}", "200"),
-    ('headers = { request_set = ( { name = "Cookie"; regex = "x"; replacement = "xx"; } ); };', "Cookie", "a={}", "431"),
+    ('headers = { request_set = ( { name = "Cookie"; regex = "b=1"; replacement = ""; } ); };', "Cookie", "a={}",
+     "200"),
+    ('headers = { request_set = ( { name = "Cookie"; regex = "x"; replacement = "xx"; } ); };', "Cookie", "a={}",
+     "431"),
 ], ids=["tags", "cookie", "doubled"])
 def test_large_edited_header_is_no_lack_of_memory(bed, keys, name, value, status):
     bed.serve(site(keys))

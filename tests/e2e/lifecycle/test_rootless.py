@@ -46,8 +46,8 @@ class Host:
         self.path("/tmp/conf").chmod(0o644)
 
     def command(self, name, *args):
-        return ["prlimit", f"--nofile={self.descriptors}", "nsenter", f"-t{self.pid}", "-m", "-n", f"-S{UID}", f"-G{UID}",
-                "env", "-i", *(f"{k}={v}" for k, v in self.env.items()), f"/tmp/{name}", *args]
+        return ["prlimit", f"--nofile={self.descriptors}", "nsenter", f"-t{self.pid}", "-m", "-n", f"-S{UID}",
+                f"-G{UID}", "env", "-i", *(f"{k}={v}" for k, v in self.env.items()), f"/tmp/{name}", *args]
 
     def run(self, *args):
         return subprocess.run(self.command(*args), capture_output=True, text=True, timeout=60)

@@ -474,7 +474,8 @@ bool head_writer_put_request(struct http_exchange *x, struct span bytes)
 
 	if (is_for_folder)
 		room += http_folder_start_room(x);
-	if (!http_buffer_reserve(&x->conn->loop->buffers, &x->proxy->to_server, MIN(room, ROOM_MAX)))
+	if (!http_buffer_reserve(
+		    &x->conn->loop->buffers, &x->proxy->to_server, MIN(room, ROOM_MAX)))
 		return false;
 	f.w = wire_write(x->proxy->to_server->bytes + x->proxy->to_server->end,
 		http_buffer_room(x->proxy->to_server));

@@ -12,12 +12,12 @@ struct http_upstream {
 	struct list by_age;    /* while idle: in pool->idle, longest idle first */
 	struct http_proxy *proxy;
 	struct link link;
-	struct http_exchange *exchange;	 /* NULL: idle */
-	struct http_conn *owner;	 /* the client that authenticated on it, or NULL */
+	struct http_exchange *exchange;	  /* NULL: idle */
+	struct http_conn *owner;	  /* the client that authenticated on it, or NULL */
 	struct http_conn *refused_client; /* while idle with may_hold_body: its only user */
-	struct http_buffer *in;		 /* unconsumed input */
-	struct connect_probe *probe;	 /* unreachable.h; NULL: none */
-	struct accept_wait *accept_wait; /* restart/accept.h; NULL: none */
+	struct http_buffer *in;		  /* unconsumed input */
+	struct connect_probe *probe;	  /* unreachable.h; NULL: none */
+	struct accept_wait *accept_wait;  /* restart/accept.h; NULL: none */
 	struct mono idle_since;
 	struct mono reusable_until;
 	uint32_t keep_alive_ms; /* the idle timeout that the server announced last */

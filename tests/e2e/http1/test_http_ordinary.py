@@ -124,7 +124,7 @@ def test_delivers_the_requests_that_two_other_proxies_deliver(site, server, monk
     monkeypatch.setattr(h2peer, "fields", dict)  # header values need not be UTF-8
     start_peers(site)
     failures, delivered = [], dict.fromkeys(PEERS, 0)
-    exchanges = list(ordinary.broken_hosts(SEED, 60))
+    exchanges = list(ordinary.exchanges(SEED, 60))
     with h2peer.Client(site) as client:
         client.s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         for exchange in exchanges:

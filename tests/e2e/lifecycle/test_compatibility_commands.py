@@ -24,7 +24,7 @@ from harness.wire import read_all, read_exactly
 CONFIG = Template("""
 node = "lb-01"; workers = 1; state_dir = "$dir/state";
 log = { target = "stderr"; };
-limits = { graceful_stop = "1s"; };
+limits = { connections = 100000; graceful_stop = "1s"; };
 status = { socket = "$dir/aegislb.sock"; };
 listeners = (
     { name = "sni"; mode = "passthrough"; bind = ["*:443"];
@@ -138,7 +138,7 @@ VARIABLE = [r"\d{4}-\d\d-\d\dT[\d:.]+Z", r"\d\d/\w{3}/\d{4}:[\d:.]+", r"(?<![\d.
             r"(?<=pid )\d+", r"(?<=since_s=)\d+"]
 
 # For each command, a pattern for the lines that this version has corrected. Empty it after a release.
-CORRECTED: dict[str, str] = {}
+CORRECTED = {"diagnose": r"listener sni, host unknown|(did not start|without) TLS.* on listener sni"}
 
 
 class ScriptedNode(Node):

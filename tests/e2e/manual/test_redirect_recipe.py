@@ -52,7 +52,8 @@ def test_the_recipes_match_nginx(site):
             {{ host = "unedited.test"; backend = "app"; }},
             {{ backend = "app"; {headers} paths = ( {prefixed} ); }} ); }} );""")
 
-    assert get("/docs", host="unedited.test")[1] == "http://unedited.test:8080/docs/"
+    assert get("/docs", host="unedited.test")[1] == "http://unedited.test/docs/"
+    assert get("/go?to=http://unedited.test:8080/a", host="unedited.test")[1] == "http://unedited.test:8080/a"
     for prefix in "", "/wiki":
         assert get(f"{prefix}/docs")[1] == f"https://example.org{prefix}/docs/"
         assert get(f"{prefix}/go?to=http://localhost:8080")[1] == f"https://example.org{prefix}/"

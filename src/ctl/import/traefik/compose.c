@@ -89,7 +89,8 @@ static void read_environment(struct flags *f, const struct node *environment)
 
 		if (strncmp(flag, "TRAEFIK_", strlen("TRAEFIK_")) != 0)
 			continue;
-		if (n->key ? n->type == NODE_NULL : !strchr(flag, '=')) /* it comes from the shell */
+		if (n->key ? n->type == NODE_NULL
+			   : !strchr(flag, '=')) /* it comes from the shell */
 			flag = arena_printf(f->source->arena, "%s=$%s", name, name);
 		flag += strlen("TRAEFIK");
 		for (char *p = flag; *p && *p != '='; p++)

@@ -16,12 +16,12 @@ from harness.labs.traefik_lab import (container, fetch, free_ports, labels, need
 
 servers = traefik_lab.servers  # a fixture
 
-FOLDERS = {"etc": "/etc/traefik", "xdg": "/mnt/xdg", "home": "/mnt/home/.config", "work": "/mnt/work"}
+FOLDERS = {"etc": "/etc/traefik", "xdg": "/mnt/xdg", "home": "/mnt/home/.config", "work": "/mnt/cwd"}
 HOMES = {"XDG_CONFIG_HOME": "/mnt/xdg", "HOME": "/mnt/home"}
 # Gives Traefik the same paths as in a container with these mounts.
 CONTAINER = "set -e; mount -t tmpfs none /etc; mount -t tmpfs none /mnt; " + "".join(
     f"mkdir -p {target}; mount --bind {source} {target}; " for source, target in FOLDERS.items()) + (
-    'cd /mnt/work; exec "$@"')
+    'cd /mnt/cwd; exec "$@"')
 
 
 def settings(port, is_exposed, engine=9):
@@ -69,11 +69,11 @@ SEARCHES = [(("etc/traefik.toml", "etc/traefik.yaml", FILE), None),
             (("xdg/traefik.yml", "home/traefik.toml", "flags"), None),
             (("home/traefik.yml", "work/traefik.toml"), None),
             (("work/traefik.yml", "flags"), None),
-            (("work/own.yml", FILE, "flags"), "--configFile=/mnt/work/own.yml"),
+            (("work/own.yml", FILE, "flags"), "--configFile=/mnt/cwd/own.yml"),
             (("work/own.yml", "variables"), "--configfile=./own.yml"),
-            ((FILE, "flags"), "--configFile=/mnt/work/absent.yml"),
-            (("flags", "etc/own.yml", "variables"), "--configFile=/mnt/work/absent.yml"),
-            (("variables", "work/own.yml"), "TRAEFIK_CONFIGFILE=/mnt/work/own.yml")]
+            ((FILE, "flags"), "--configFile=/mnt/cwd/absent.yml"),
+            (("flags", "etc/own.yml", "variables"), "--configFile=/mnt/cwd/absent.yml"),
+            (("variables", "work/own.yml"), "TRAEFIK_CONFIGFILE=/mnt/cwd/own.yml")]
 
 
 @needs_traefik
@@ -105,7 +105,7 @@ def test_same_containers_are_published_as_in_traefik(tmp_path, servers, sources,
             traefik.kill()
     assert theirs == (sources[0], 200 if is_exposed else 404)
 
-    service = compose(command=flags, environment=variables, working_dir="/mnt/work",
+    service = compose(command=flags, environment=variables, working_dir="/mnt/cwd",
                       volumes=[f"./{source}:{target}" for source, target in FOLDERS.items()])
     # Traefik's choice is also found without the files on the command line.
     for given in (service, files | service, service | files):

@@ -174,6 +174,7 @@ static void refuse_any_plain_host(
 	bool is_alone = config_setting_length(config_lookup(s->config, "sites")) == 1 &&
 			!config_lookup(s->config, "discovery");
 	const char *binds = "", *mode = "", *bind = "";
+	int server_port = url->port == 8080 ? 3000 : 8080; /* not the listener itself */
 	struct config_placement at;
 
 	if (!is_alone)
@@ -184,8 +185,8 @@ static void refuse_any_plain_host(
 	if (!listener_sets(r, s, "bind"))
 		bind = arena_printf(r->scratch, "bind = [%s]; ", binds);
 	at = config_place_on_sites_listener(r, s, SITES_PLAIN_LISTENER,
-		arena_printf(r->scratch, "%s%sroutes = ( { %s }%s );", mode, bind,
-			keydoc_find("listeners.routes.servers")->example, redirect_of_sites(r, s)));
+		arena_printf(r->scratch, "%s%sroutes = ( { servers = [\"127.0.0.1:%d\"]; }%s );",
+			mode, bind, server_port, redirect_of_sites(r, s)));
 	config_error_as(r, CONFIG_ERROR, s, at.example,
 		"a site for any host always has HTTPS; for plain HTTP, remove %s, and give its "
 		"other keys to a route%s",

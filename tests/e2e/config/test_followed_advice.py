@@ -152,7 +152,7 @@ def test_the_redirect_can_name_port_8443(node):
 @pytest.mark.parametrize("host, port", [("http://*", 80), ("http://", 80), (":80", 80), ("http://*:8080", 8080)])
 def test_plain_http_for_any_host(node, host, port):
     error, line = node.advice(site(OK, host, ACME if host == ":80" else ""))
-    assert 'remove "sites"' in error
+    assert 'remove "sites"' in error and f'"127.0.0.1:{port}"' not in line
     with node.serving(re.sub(r"servers = .*?;", OK, line)):
         assert node.visit(f"http://any.test:{port}/") == (200, "", "ok") and not is_open("127.0.0.1", 443)
 

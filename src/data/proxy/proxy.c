@@ -363,6 +363,11 @@ static bool has_changed_kind(const struct http_exchange *x)
 	return now != then && now && then && !now->files != !then->files;
 }
 
+static bool was_only_cut_off(const struct http_exchange *x)
+{
+	return x->proxy->cut_off_sent_at.us != 0 && !x->proxy->has_failed_connect;
+}
+
 static enum http_proxy_state choose(struct http_exchange *x)
 {
 	if (x->restart.is_enabled && restart_is_outdated(x)) {
@@ -381,10 +386,7 @@ static enum http_proxy_state choose(struct http_exchange *x)
 	case UPSTREAM_FULL:
 		return wait_in_queue(x);
 	case UPSTREAM_TRIED_ALL:
-		return unserved(x, 0,
-			x->proxy->cut_off_sent_at.us && !x->proxy->has_failed_connect
-				? END_SERVER_RESET
-				: END_CONNECT_FAILED);
+		return unserved(x, 0, was_only_cut_off(x) ? END_SERVER_RESET : END_CONNECT_FAILED);
 	case UPSTREAM_NONE:
 	case UPSTREAM_GONE:
 		break;
@@ -431,7 +433,8 @@ static enum http_proxy_state fall_back_to_http1(struct http_exchange *x)
  * processed the request, or if the method is idempotent. After a cut-off, it must also be safe. */
 static enum http_proxy_state handle_no_response(struct http_exchange *x, int error)
 {
-	bool was_refused = http2_upstream_refused(x->proxy->upstream);
+	bool was_refused =
+		http2_upstream_refused(x->proxy->upstream) || error == HTTP_ERROR_MISREAD;
 	bool was_reused = x->proxy->upstream->reused || was_refused;
 	bool was_cut_off = !x->proxy->to_status_page && cut_off_has_happened(x, error);
 	bool only_reads = http_method_is_safe(x->request.method);

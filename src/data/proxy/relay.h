@@ -5,6 +5,11 @@
 
 #include "data/http/exchange.h"
 
+#include <errno.h>
+
+/* An x->proxy->error: the server has rejected the request together with the unread body of the one before. */
+enum { HTTP_ERROR_MISREAD = EBADMSG };
+
 enum http_relay_state {
 	HTTP_RELAY_WAIT,
 	HTTP_RELAY_YIELD,

@@ -227,20 +227,22 @@ static bool can_retry(const struct http_exchange *x, const struct config_backend
 }
 
 /* Tests whether the server rejects a request line that may have begun with the last request's body. A status of 0
- * stands for a malformed response, such as Python's HTTP/0.9 error page. */
+ * stands for a malformed response, such as Python's HTTP/0.9 error page. Only 501, for an unknown method, shows
+ * that a request which changes something was not processed. */
 static bool has_misread(const struct http_exchange *x, unsigned status)
 {
-	return x->proxy->upstream->may_hold_body && x->proxy->replayable &&
-	       http_method_is_safe(x->request.method) &&
-	       (status == 0 || status == 400 || status == 405 || status == 414 || status == 501 ||
-		       status == 505);
+	if (!x->proxy->upstream->may_hold_body || !x->proxy->replayable)
+		return false;
+	return status == 501 || (http_method_is_safe(x->request.method) &&
+					(status == 0 || status == 400 || status == 405 ||
+						status == 414 || status == 505));
 }
 
-/* Discards the response, as if the pooled connection had been closed. */
+/* Discards the response, so that the request is sent on a new connection. */
 static enum http_relay_state send_again(struct http_exchange *x)
 {
 	http_head_begin(&x->head, HTTP_RESPONSE);
-	return http_relay_failed(x, EPIPE, HTTP_RELAY_NO_RESPONSE);
+	return http_relay_failed(x, HTTP_ERROR_MISREAD, HTTP_RELAY_NO_RESPONSE);
 }
 
 /* Tests whether retry_on discards the response, and reports the result to the retry budget. */

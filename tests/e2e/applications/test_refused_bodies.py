@@ -18,6 +18,8 @@ class Refusing(apps_lab.PathHandler):
         _, how, status = self.path.split("/")
         if how == "read":
             self.read_body()
+        else:
+            self.rfile.peek()  # a response before the whole body has arrived would end the connection
         self.server.ports.append(self.client_address[1])
         self.reply(b"page", int(status))
 
@@ -48,6 +50,19 @@ def test_unread_body_reaches_no_later_request(bed, status, body):
         for follower, follows_with in (second, None), (second, "a=b"), (first, None):
             assert ask(first, f"/unread/{status}", body) == (status, b"page")
             assert ask(follower, "/read/200", follows_with) == (200, b"page")
+
+
+def test_form_can_be_sent_again_after_it_was_refused(bed):
+    with connect() as client:
+        assert ask(client, "/unread/403", "password=wrong")[0] == 403
+        assert ask(client, "/read/200", "password=right") == (200, b"page")
+    assert len(bed.ports) == 2
+
+
+def test_post_that_a_server_has_read_is_not_repeated(bed):
+    with connect() as client:
+        assert [ask(client, f"/read/{status}", "a=b")[0] for status in (401, 400, 405, 500)] == [401, 400, 405, 500]
+    assert len(bed.ports) == 4
 
 
 @pytest.mark.parametrize("header", ["X-Forwarded-For", "X-Real-IP"])

@@ -105,7 +105,7 @@ def test_the_rate_per_source(site):
 
 def test_out_of_descriptors_it_pauses_and_goes_on(site):
     """One line says so, no processor time is burnt, what is open goes on, what waited is served."""
-    balancer = start(site, workers=1, prefix=("prlimit", "--nofile=64:64"))
+    balancer = start(site, workers=1, timeouts='connect = "60s";', prefix=("prlimit", "--nofile=64:64"))
     with contextlib.ExitStack() as stack:
         connections = opened(stack, 60)
         balancer.wait_log("(?i)descriptors")
@@ -123,8 +123,9 @@ def test_out_of_descriptors_it_pauses_and_goes_on(site):
         waiting = [s for s in connections if s not in served]
         while served:
             served.pop().close()
-        for s in waiting[:10]:
+        for s in waiting:  # only about nine fit at a time, so each makes room for a later one
             assert is_served(s, 10)
+            s.close()
     with connect() as s:
         s.sendall(HELLO)
         assert is_served(s, 10)

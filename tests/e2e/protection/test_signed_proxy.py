@@ -9,6 +9,7 @@ import socket
 import ssl
 import tempfile
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -16,7 +17,7 @@ import pytest
 from harness import release
 from harness.actors import AEGISLB
 from harness.clock import DAY, Clock
-from harness.lab import SLOW, inside, ip, wait_until
+from harness.lab import SLOW, assert_within, inside, ip, wait_until
 from harness.labs.cluster.mirror_lab import libbpf
 from harness.peers.engines import Dockerd, Podman
 from harness.processes import successors
@@ -268,10 +269,22 @@ def test_version_1_is_trusted_by_address_and_listed(town):
     assert get_from(town, first.name, NODE, header=FORGED_V1) is None
     with steady_clients(town, first.address, second.address):
         second.reload(version="v2")
-        wait_until(lambda: not node.unsigned(), what="the problem to end")
+        wait_until(lambda: not node.unsigned(), 30, "the problem to end")
         assert get_from(town, second.name, NODE, header=FORGED_V1) is None
         first.reload(version="v1")
         wait_until(lambda: list(node.unsigned()) == ["lb-01"], what="the problem")
+
+
+def test_version_1_header_that_is_on_its_way_survives_the_change_to_version_2(town):
+    _, second, node = start(town, lb_02={"version": "v1"})
+    began = time.monotonic()
+    second.reload(version="v2")
+    time.sleep(1)  # for the news to reach the node
+    body = get_from(town, second.name, NODE, header=FORGED_V1)
+    assert_within(time.monotonic() - began, 4, "the late header")
+    assert body == "vpn" or time.monotonic() - began > 4
+    wait_until(lambda: not node.unsigned(), 30, "the problem to end")
+    assert get_from(town, second.name, NODE, header=FORGED_V1) is None
 
 
 @pytest.mark.parametrize("version", ["v1", "v2"])

@@ -14,8 +14,8 @@
 
 enum {
 	LEASE_MS = 3000,
-	RETIRED_KEY_MS = 5000, /* for headers that were on their way when a key was removed */
-	ALERT_AFTER_S = 3600,  /* longer than a change on all nodes takes */
+	IN_FLIGHT_MS = 5000,  /* for headers on their way when a key or version 1 is dropped */
+	ALERT_AFTER_S = 3600, /* longer than a change on all nodes takes */
 };
 
 static bool is_of(const struct roster_entry *e, enum roster_kind kind, const char *node)
@@ -161,7 +161,7 @@ bool proxies_update_keys(struct proxies *p)
 	}
 	memmove(p->keys + n, p->keys, p->n_keys * sizeof(*p->keys));
 	p->n_retired = p->n_keys;
-	p->retired_until = mono_add_ms(mono_now(), RETIRED_KEY_MS);
+	p->retired_until = mono_add_ms(mono_now(), IN_FLIGHT_MS);
 	p->n_keys = cluster_derive(p->deps->cluster, "proxy...", secrets, PROXIES_KEYS_MAX);
 	for (size_t i = 0; i < n; i++)
 		memcpy(p->keys[i].bytes, secrets[i], sizeof(p->keys[i].bytes));
@@ -262,7 +262,7 @@ static bool sends_v1_to_member(const struct proxies *p, const struct backend *b)
 	return false;
 }
 
-bool proxies_announce(const struct proxies *p)
+bool proxies_announce(struct proxies *p)
 {
 	struct cluster *cl = p->deps->cluster;
 	bool signed_before = cluster_member_at(cl, 0)->flags & CLUSTER_FLAG_SIGNS_PROXY;
@@ -270,6 +270,9 @@ bool proxies_announce(const struct proxies *p)
 
 	for (size_t i = 0; signs && i < servers_backends(p->deps->servers); i++)
 		signs = !sends_v1_to_member(p, servers_backend(p->deps->servers, i));
+	if (!signs)
+		p->unsigned_until = mono_add_ms(mono_now(), IN_FLIGHT_MS);
+	signs = signs && mono_reached(mono_now(), p->unsigned_until);
 	cluster_set_flag(cl, CLUSTER_FLAG_SIGNS_PROXY, signs);
 	return signs != signed_before;
 }

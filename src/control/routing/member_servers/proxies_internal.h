@@ -17,7 +17,8 @@ struct proxies {
 	size_t n_keys, n_retired;
 	struct proxyproto_key keys[PROXY_TRUST_KEYS_MAX]; /* the current keys, then retired ones */
 	struct mono retired_until;
-	bool is_stale; /* memory ran out, so the workers have an older table */
+	struct mono unsigned_until; /* its own version 1 headers may still arrive until then */
+	bool is_stale;		    /* memory ran out, so the workers have an older table */
 	struct proxies_lease {
 		uint64_t id;
 		struct mono until;
@@ -45,7 +46,7 @@ bool proxies_update_keys(struct proxies *p);
 void proxies_apply(struct proxies *p);
 
 /* Announces whether this node signs all its headers. Returns whether that has changed. */
-bool proxies_announce(const struct proxies *p);
+bool proxies_announce(struct proxies *p);
 
 void proxies_report_problems(const struct proxies *p, struct problems *list);
 

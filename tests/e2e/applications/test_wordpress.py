@@ -134,7 +134,8 @@ def test_visitors_leave_a_copy_without_php_and_return(wordpress):
         wait_until(lambda: [visit[2:] for visit in visits[-16:]] == [(200, node.name)] * 16, seconds,
                    f"{node.name} to serve all visitors")
 
-    with traffic(wordpress.visit, 0.15) as visits:
+    # On a busy machine, PHP serves fewer pages than are asked for, and an unbounded queue would end in timeouts.
+    with traffic(wordpress.visit, 0.15, at_once=len(VISITORS)) as visits:
         await_served_by(owner, 30)
         wordpress.php[owner].close()
         stopped = time.monotonic()

@@ -24,6 +24,15 @@ def await_mark(cluster, mark):
     assert cluster.mark() == mark
 
 
+def await_common_mark(cluster):
+    """A node whose trial ends during its load finishes that load, and serves the revision until it has returned."""
+    def find_mark():
+        cluster.settle()
+        marks = {node.mark() for node in cluster.running("web")}
+        return len(marks) == 1 and marks.pop()
+    return wait_until(find_mark, 60, "all nodes to serve one revision")
+
+
 def test_stopped_and_new_nodes_get_the_revision_and_keep_it_without_peers(cluster):
     first, second = cluster.start(2)
     second.stop()
@@ -151,7 +160,7 @@ def test_a_crash_midway_ends_with_one_working_revision(cluster, victim, moment, 
             node.start()
 
     has_failed = is_broken or re.search("Nothing changed|Rolled back", output)
-    assert cluster.mark() in (["base"] if has_failed else ["new"] if status == 0 else ["base", "new"])
+    assert await_common_mark(cluster) in (["base"] if has_failed else ["new"] if status == 0 else ["base", "new"])
     assert [node.get("www") for node in nodes] == [(200, node.name) for node in nodes]
     cluster.await_members()
     cluster.must_apply(web(mark="next"))
@@ -167,7 +176,7 @@ def test_nodes_end_a_trial_whose_aegisctl_is_killed(cluster):
         running.result()
         wait_until(lambda: first.view()["last_failure"] or first.view()["revisions"][0]["number"] == 2, 60,
                    "the outcome")
-        assert cluster.mark() == ["base", "new"][cluster.settle() - 1]
+        assert await_common_mark(cluster) == ["base", "new"][cluster.settle() - 1]
 
 
 def start_two_tiers(cluster):

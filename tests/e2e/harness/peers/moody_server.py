@@ -3,6 +3,7 @@
 import contextlib
 import http.server
 import json
+import math
 import threading
 import time
 import urllib.parse
@@ -73,8 +74,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 @contextlib.contextmanager
-def traffic(request, gap=0.1):
-    """Calls request(number) in a new thread every `gap` seconds. Yields the list of results."""
+def traffic(request, gap=0.1, at_once=math.inf):
+    """Calls request(number) in a new thread every `gap` seconds, unless `at_once` calls are running. Yields the list
+    of results."""
     results, threads, stop = [], [], threading.Event()
 
     def call(number):
@@ -85,8 +87,9 @@ def traffic(request, gap=0.1):
 
     def run():
         while not stop.wait(gap):
-            threads.append(threading.Thread(target=call, args=(len(threads),), daemon=True))
-            threads[-1].start()
+            if len(threads) - len(results) < at_once:
+                threads.append(threading.Thread(target=call, args=(len(threads),), daemon=True))
+                threads[-1].start()
 
     runner = threading.Thread(target=run, daemon=True)
     runner.start()

@@ -30,8 +30,8 @@ unset container
 # The host's OpenSSL configuration may prefer P-384, which makes each handshake several times as costly.
 export OPENSSL_CONF="${OPENSSL_CONF-$here/harness/openssl.cnf}"
 
-# The tests mostly wait, so it takes several workers to keep a CPU busy.
-jobs=$((6 * $(nproc)))
+# The tests mostly wait, so it takes several workers to keep a CPU busy. More than that only starve the tests' servers.
+jobs=$((4 * $(nproc)))
 [ "$jobs" -le 24 ] || jobs=24
 
 # TMPDIR is not used because the path of a UNIX socket is limited to 107 bytes.

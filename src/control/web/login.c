@@ -7,7 +7,7 @@
 #include "ratelimit/sources.h"
 #include "runtime/load_counters.h"
 #include "runtime/message.h"
-#include "runtime/verify.h"
+#include "runtime/passwords/verify.h"
 
 #include <inttypes.h>
 #include <sodium.h>
@@ -24,7 +24,7 @@ struct login {
 	struct mailbox *mailbox; /* receives the verifier's results */
 	struct handoff_login state;
 	struct list attempts;
-	uint64_t last_tag, last_expiry_s;
+	uint64_t last_expiry_s;
 	uint8_t key[SESSION_KEY_BYTES];
 };
 
@@ -155,21 +155,24 @@ static void verify(struct login *l, const struct addr *client, struct span user,
 {
 	const char *hash = users_hash(users_of(l), user);
 	struct verify_question question = {.to = l->mailbox,
-		.tag = ++l->last_tag,
-		.hash = hash ? hash : users_any_hash(users_of(l)),
-		.password = password,
-		.known = hash != NULL};
+		.credentials = {.user = user,
+			.password = password,
+			.hash = hash ? hash : users_any_hash(users_of(l)),
+			.known = hash != NULL}};
+	struct verify_reply reply = {.status = VERIFY_BUSY};
 	struct attempt *t = malloc(sizeof(*t));
 
-	if (!t || !verifier_ask(l->deps.verifier, &question)) {
+	if (t)
+		reply = verifier_ask(l->deps.verifier, &question);
+	if (!t || reply.status != VERIFY_QUEUED) {
 		free(t);
 		return web_respond_text(
 			a, 503, "Too many passwords are being checked. Try again.\n");
 	}
 	*t = (struct attempt){
-		.tag = question.tag, .response = a, .client = *client, .session.user_n = user.n};
+		.tag = reply.tag, .response = a, .client = *client, .session.user_n = user.n};
 	memcpy(t->session.user, user.p, user.n);
-	snprintf(t->hash, sizeof(t->hash), "%s", question.hash);
+	snprintf(t->hash, sizeof(t->hash), "%s", question.credentials.hash);
 	list_add_tail(&l->attempts, &t->node);
 	web_response_defer(a, on_cancel, t);
 }

@@ -5,102 +5,26 @@
 #include "data/io/loop.h"
 #include "http/basic.h"
 #include "http/bytes.h"
-#include "ratelimit/sources.h"
-#include "runtime/verify.h"
+#include "runtime/passwords/verify.h"
 
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum {
-	DIGEST_BYTES = 16,
-	SETS = 256,
-	WAYS = 4,
-	CACHE_MS = 5 * 60 * 1000,
-	BURST = 20, /* verifications that one source may start at once */
-};
-
-/* A cached login: a keyed digest of the client address, user, password and stored hash. An unknown
- * user is never cached, but is checked against another user's hash to take as long. */
-struct cache_entry {
-	uint8_t digest[DIGEST_BYTES];
-	struct mono until; /* expiry; 0 marks a free entry */
-};
-
 struct basic_auth {
 	struct middleware_deps deps;
-	struct list pending; /* of struct login */
-	uint64_t last_tag;
-	uint8_t key[crypto_generichash_KEYBYTES];
-	struct cache_entry sets[SETS][WAYS];
+	struct list pending;	  /* of struct login */
+	struct login_cache cache; /* with the client's address; saves taking the verifier's lock */
 };
 
 struct login {
 	struct list pending;
 	struct http_exchange *x;
 	uint64_t tag; /* identifies the verification that it waits for */
-	uint8_t digest[DIGEST_BYTES];
+	struct login_digest digest;
 	char user[64]; /* for the log; truncated */
 	bool valid;
 };
-
-/* --- the cache --- */
-
-static void add(crypto_generichash_state *state, struct span part)
-{
-	uint64_t n = part.n;
-
-	crypto_generichash_update(state, (const uint8_t *)&n, sizeof(n));
-	crypto_generichash_update(state, part.p, part.n);
-}
-
-/* Computes the cache key. It includes the client's address, or a throttled client could test
- * guesses against other clients' cached logins. */
-static void digest_of(const struct basic_auth *m, const struct addr *client, struct span user,
-	const struct verify_question *q, uint8_t ret[DIGEST_BYTES])
-{
-	const uint8_t known = q->known;
-	uint8_t source[ADDR_SOURCE_BYTES];
-	crypto_generichash_state state;
-
-	addr_source_key(client, source);
-	crypto_generichash_init(&state, m->key, sizeof(m->key), DIGEST_BYTES);
-	add(&state, span_of(source, sizeof(source)));
-	add(&state, user);
-	add(&state, q->password);
-	add(&state, span_str(q->hash));
-	add(&state, span_of(&known, 1));
-	crypto_generichash_final(&state, ret, DIGEST_BYTES);
-	sodium_memzero(&state, sizeof(state));
-}
-
-static struct cache_entry *set_of(struct basic_auth *m, const uint8_t digest[DIGEST_BYTES])
-{
-	return m->sets[digest[0] % SETS];
-}
-
-static bool is_cached(struct basic_auth *m, const uint8_t digest[DIGEST_BYTES], struct mono now)
-{
-	const struct cache_entry *set = set_of(m, digest);
-
-	for (unsigned i = 0; i < WAYS; i++)
-		if (set[i].until.us && !mono_reached(now, set[i].until) &&
-			sodium_memcmp(set[i].digest, digest, DIGEST_BYTES) == 0)
-			return true;
-	return false;
-}
-
-/* Replaces the entry that expires first. */
-static void cache_add(struct basic_auth *m, const uint8_t digest[DIGEST_BYTES], struct mono now)
-{
-	struct cache_entry *set = set_of(m, digest), *oldest = set;
-
-	for (unsigned i = 1; i < WAYS; i++)
-		if (set[i].until.us < oldest->until.us)
-			oldest = &set[i];
-	memcpy(oldest->digest, digest, DIGEST_BYTES);
-	oldest->until = mono_add_ms(now, CACHE_MS);
-}
 
 /* --- requests --- */
 
@@ -125,65 +49,65 @@ static struct span authorization(const struct http_exchange *x, struct span byte
 	return n == 1 ? value : span_of(NULL, 0);
 }
 
-/* Finds a pending login with the same credentials. Browsers send many such requests at once, and
- * they share one verification. */
-static const struct login *find_same(struct basic_auth *m, const struct login *login)
+static struct verify_reply ask(
+	struct basic_auth *m, const struct http_exchange *x, const struct credentials *c)
 {
-	list_for_each (it, &m->pending) {
-		const struct login *other = container_of(it, struct login, pending);
+	struct load *load = m->deps.loop->load;
+	const struct verify_question q = {.to = m->deps.mailbox,
+		.credentials = *c,
+		.client = &x->client,
+		.throttle = x->spread.is_counted ? NULL : load_sources_of(&load->per_password),
+		.source = load_hash_source(load, &x->client),
+		.now = loop_now(m->deps.loop)};
 
-		if (memcmp(other->digest, login->digest, DIGEST_BYTES) == 0)
-			return other;
-	}
-	return NULL;
-}
-
-static bool is_too_fast(struct http_exchange *x, uint64_t *ret_wait_us)
-{
-	static const struct sources_limit limit = {.count = 1, .per_us = 1000000, .burst = BURST};
-	struct loop *loop = x->conn->loop;
-	struct sources *table = load_sources_of(&loop->load->per_password);
-
-	return table && sources_take(table, load_hash_source(loop->load, &x->client),
-				loop_now(loop), &limit, ret_wait_us) == SOURCES_TOO_FAST;
+	if (!m->deps.verifier)
+		return (struct verify_reply){.status = VERIFY_BUSY};
+	return verifier_ask(m->deps.verifier, &q);
 }
 
 static enum middleware_result verify(
-	struct basic_auth *m, struct login *login, struct verify_question *q)
+	struct basic_auth *m, struct login *login, const struct credentials *c)
 {
-	const struct login *same = find_same(m, login);
-	uint64_t wait_us;
+	struct verify_reply reply = ask(m, login->x, c);
 
-	if (!same && !login->x->spread.is_counted && is_too_fast(login->x, &wait_us)) {
-		http_respond_too_many(login->x, END_LIMIT_PASSWORDS, wait_us);
+	switch (reply.status) {
+	case VERIFY_QUEUED:
+	case VERIFY_JOINED:
+		login->tag = reply.tag;
+		list_add_tail(&m->pending, &login->pending);
+		return MIDDLEWARE_SUSPEND;
+	case VERIFY_CACHED:
+		login_cache_add(&m->cache, &login->digest, reply.until);
+		return MIDDLEWARE_CONTINUE;
+	case VERIFY_THROTTLED:
+		http_respond_too_many(login->x, END_LIMIT_PASSWORDS, reply.wait_us);
 		return MIDDLEWARE_RESPONDED;
+	case VERIFY_BUSY:
+		break;
 	}
-	q->to = m->deps.mailbox;
-	q->tag = login->tag = same ? same->tag : ++m->last_tag;
-	if (!same && !(m->deps.verifier && verifier_ask(m->deps.verifier, q)))
-		return middleware_refuse(login->x, 503, END_LIMIT_PASSWORDS, NULL);
-	list_add_tail(&m->pending, &login->pending);
-	return MIDDLEWARE_SUSPEND;
+	return middleware_refuse(login->x, 503, END_LIMIT_PASSWORDS, NULL);
 }
 
+/* An unknown user is never cached, but is checked against another user's hash to take as long. */
 static enum middleware_result check(
 	const struct middleware_call *call, struct span user, struct span password)
 {
 	const struct users *users = users_of(call->x, &call->group->auth);
-	struct verify_question q = {.hash = users_hash(users, user), .password = password};
+	struct credentials c = {
+		.user = user, .password = password, .hash = users_hash(users, user)};
 	struct basic_auth *m = call->shared;
 	struct login *login = call->state;
 
-	q.known = q.hash != NULL;
-	if (!q.known)
-		q.hash = users_any_hash(users);
-	digest_of(m, &call->x->client, user, &q, login->digest);
-	if (q.known && is_cached(m, login->digest, loop_now(m->deps.loop)))
+	c.known = c.hash != NULL;
+	if (!c.known)
+		c.hash = users_any_hash(users);
+	login->digest = login_cache_digest(&m->cache, &c, &call->x->client);
+	if (login_cache_find(&m->cache, &login->digest, loop_now(m->deps.loop), NULL))
 		return MIDDLEWARE_CONTINUE;
 	login->x = call->x;
 	memcpy(login->user, user.p,
 		user.n < sizeof(login->user) ? user.n : sizeof(login->user) - 1);
-	return verify(m, login, &q);
+	return verify(m, login, &c);
 }
 
 static enum middleware_result challenge(const struct middleware_call *call)
@@ -296,23 +220,26 @@ static struct login *find_waiting(struct basic_auth *m, uint64_t tag)
 }
 
 /* Resumes the requests that wait for a verification. One wrong password counts as one failure,
- * however many requests carried it. */
+ * however many requests and workers carried it. */
 static void worker_command(void *shared, const struct worker_command *command)
 {
 	struct basic_auth *m = shared;
 	struct login *login =
 		command->kind == WORKER_VERIFIED ? find_waiting(m, command->tag) : NULL;
+	bool is_failure;
 
 	if (!login)
 		return;
 	if (command->good)
-		cache_add(m, login->digest, loop_now(m->deps.loop));
-	else
+		login_cache_add(&m->cache, &login->digest,
+			mono_add_ms(loop_now(m->deps.loop), LOGIN_CACHE_MS));
+	is_failure = !command->good && verifier_claim_failure(m->deps.verifier, command->tag);
+	if (is_failure)
 		report_failure(m->deps.loop, login);
 	/* Resuming one request may end others, so the search restarts each time. */
-	for (bool is_first = true; login; login = find_waiting(m, command->tag), is_first = false) {
+	for (; login; login = find_waiting(m, command->tag), is_failure = false) {
 		list_del(&login->pending);
-		login->x->is_blameless = !command->good && !is_first;
+		login->x->is_blameless = !command->good && !is_failure;
 		login->valid = command->good;
 		middleware_resume(login->x);
 	}
@@ -326,14 +253,16 @@ static void *worker_new(const struct middleware_deps *deps)
 		return NULL;
 	m->deps = *deps;
 	list_init(&m->pending);
-	randombytes_buf(m->key, sizeof(m->key));
+	login_cache_init(&m->cache);
 	return m;
 }
 
 static void worker_free(void *shared)
 {
-	sodium_memzero(shared, sizeof(struct basic_auth));
-	free(shared);
+	struct basic_auth *m = shared;
+
+	login_cache_release(&m->cache);
+	free(m);
 }
 
 const struct middleware_hooks auth_hooks = {

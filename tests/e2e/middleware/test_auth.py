@@ -1,14 +1,18 @@
 """Routes that ask for a user and a password."""
 
+import base64
+import contextlib
 import shutil
 import subprocess
 import threading
+import time
 from pathlib import Path
 
 import pytest
 
 from harness.lab import BALANCER, inside, wait_until
 from harness.labs.http1_lab import ONE, Web
+from harness.wire import connect, read_exactly
 
 FAIL2BAN_REGEX = shutil.which("fail2ban-regex")
 FILTER = Path(__file__).parents[3] / "contrib/fail2ban/aegislb-auth.conf"
@@ -26,10 +30,10 @@ def hash_of(password, method="yescrypt"):
 
 
 class Guarded:
-    def __init__(self, site):
+    def __init__(self, site, workers):
         self.site, self.users = site, site.folder / "users"
         self.write(f"# the lab\nbob:{hash_of('secret')}\neve:{hash_of('hers', 'sha256crypt')}\n")
-        self.balancer = site.start_balancer(workers=1, proxy_protocol="off", health='type = "none";', servers=ONE, listeners=LISTENER.format(users=self.users))
+        self.balancer = site.start_balancer(workers=workers, proxy_protocol="off", health='type = "none";', servers=ONE, listeners=LISTENER.format(users=self.users))
 
     def write(self, text):
         """At once: an empty file would be complained of, and then nothing else for a minute."""
@@ -42,8 +46,36 @@ class Guarded:
 
 
 @pytest.fixture
-def guarded(site):
-    return Guarded(site)
+def guarded(site, request):
+    return Guarded(site, getattr(request, "param", 1))
+
+
+def with_workers(*numbers):
+    return pytest.mark.parametrize("guarded", numbers, indirect=True, ids=lambda number: f"{number}_workers")
+
+
+def send_login(s, credentials):
+    s.sendall(b"GET /private HTTP/1.1\r\nHost: a\r\nAuthorization: Basic %s\r\n\r\n" % base64.b64encode(credentials))
+
+
+def status_of(s):
+    return int(read_exactly(s, len("HTTP/1.1 200"))[-3:])
+
+
+def log_in_at_once(credentials, connections=1):
+    """Sends every request before it reads a response, and returns the statuses."""
+    with contextlib.ExitStack() as stack:
+        sockets = [stack.enter_context(connect(port=8080)) for _ in range(connections)]
+        for s in sockets:
+            send_login(s, credentials)
+        return [status_of(s) for s in sockets]
+
+
+def verifier_cpu_ns(balancer):
+    for thread in Path(f"/proc/{balancer.pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # a background thread has just ended
+            if (thread / "comm").read_text() == "verifier\n":
+                return int((thread / "schedstat").read_text().split()[0])
 
 
 def test_users_get_in_and_others_do_not(site, guarded):
@@ -79,6 +111,7 @@ def test_no_spelling_of_a_path_gets_around_a_route(guarded):
     assert guarded.ask("/x;a=1/y%2Fz//q", "--path-as-is") == "200"
 
 
+@with_workers(16)
 def test_file_is_taken_up_when_it_changes(guarded):
     assert guarded.ask("/private", "-u", "bob:secret") == "200"
     guarded.write(f"bob:{hash_of('other', 'sha256crypt')}\nalice:{hash_of('secret', 'bcrypt')}\n")
@@ -91,11 +124,12 @@ def test_file_is_taken_up_when_it_changes(guarded):
     wait_until(lambda: guarded.ask("/private", "-u", "alice:secret") == "401", what="the workers to have it")
 
 
+@with_workers(1, 16)
 def test_reload_takes_up_the_file_at_once(guarded):
-    assert guarded.ask("/private", "-u", "bob:secret") == "200"
+    assert log_in_at_once(b"bob:secret", 16) == [200] * 16
     guarded.write(f"alice:{hash_of('secret', 'bcrypt')}\n")
     assert guarded.balancer.ask("reload").strip() == ""
-    assert guarded.ask("/private", "-u", "bob:secret") == "401"
+    assert log_in_at_once(b"bob:secret", 16) == [401] * 16
     assert guarded.ask("/private", "-u", "alice:secret") == "200"
 
 
@@ -108,6 +142,7 @@ def test_user_who_left_the_file_is_forgotten_though_another_has_the_hash(guarded
     assert guarded.ask("/private", "-u", "alan:secret") == "200"
 
 
+@with_workers(1, 16)
 def test_flood_of_passwords_stalls_nobody(site, guarded):
     """Eve's hash is a cheap one, so that her passwords come faster than they may on a busy machine too."""
     assert guarded.ask("/private", "-u", "bob:secret") == "200"
@@ -134,9 +169,36 @@ def test_flood_of_passwords_stalls_nobody(site, guarded):
     assert codes <= {"200", "401", "429"}
 
 
+@with_workers(16)
 def test_throttled_source_cannot_test_guesses_against_the_cache(site, guarded):
     assert guarded.ask("/private", "-u", "eve:hers") == "200"
     guesses = [word for password in [*range(60), "hers"] for word in (
         "--next", "-o", "/dev/null", "-w", "%{http_code} ", "-u", f"eve:{password}", f"http://{BALANCER}:8080/private")]
     with inside(site.machine("aegis-01")):
         assert site.curl(*guesses[1:]).split()[-1] == "429"
+
+
+@with_workers(32)
+@pytest.mark.parametrize("at_once", [64, 1])
+def test_64_connections_with_the_right_password_pass_with_one_hash(site, guarded, at_once):
+    """Compares CPU times, which do not depend on the machine's load. The unit tests count the hashes exactly."""
+    def cost_of(status, credentials, rounds=1, connections=1):
+        before = verifier_cpu_ns(guarded.balancer)
+        for _ in range(rounds):
+            assert log_in_at_once(credentials, connections) == [status] * connections
+        return verifier_cpu_ns(guarded.balancer) - before
+
+    all_logins = cost_of(200, b"bob:secret", 64 // at_once, at_once)
+    with inside(site.machine("aegis-01")):
+        new_address = cost_of(200, b"bob:secret")
+    one_hash = cost_of(401, b"bob:wrong", rounds=4) / 4
+    assert all_logins < 4 * one_hash
+    assert new_address < one_hash / 2
+
+
+@with_workers(16)
+def test_different_passwords_are_throttled_across_workers(guarded):
+    start = time.monotonic()
+    statuses = [status for number in range(64) for status in log_in_at_once(b"eve:%d" % number)]
+    assert statuses[:20] == [401] * 20 and set(statuses) <= {401, 429}
+    assert statuses.count(401) <= 21 + time.monotonic() - start

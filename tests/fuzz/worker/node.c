@@ -11,7 +11,7 @@
 #include "machine.h"
 #include "oracle.h"
 #include "runtime/message.h"
-#include "runtime/verify.h"
+#include "runtime/passwords/verify.h"
 #include "snapshots.h"
 
 #include <stdlib.h>
@@ -38,6 +38,7 @@ static struct {
 	uint32_t n_sockets;
 	struct worker_command verdicts[4];
 	size_t n_verdicts;
+	uint64_t last_tag;
 	bool is_verifier_slow, is_draining;
 } n;
 
@@ -64,15 +65,25 @@ static void on_events(struct mail *batch, void *arg)
 	}
 }
 
-WRAP(bool, verifier_ask, struct verifier *v, const struct verify_question *q)
+WRAP(struct verify_reply, verifier_ask, struct verifier *v, const struct verify_question *q)
+{
+	const struct credentials *c = &q->credentials;
+
+	(void)v;
+	BUG_ON(c->hash[0] != '$');
+	if (n.n_verdicts == COUNT(n.verdicts))
+		return (struct verify_reply){
+			.status = n.last_tag % 2 ? VERIFY_BUSY : VERIFY_THROTTLED, .wait_us = 1};
+	n.verdicts[n.n_verdicts++] = (struct worker_command){.kind = WORKER_VERIFIED,
+		.tag = ++n.last_tag,
+		.good = c->known && span_eq(c->password, span_str("right"))};
+	return (struct verify_reply){.status = VERIFY_QUEUED, .tag = n.last_tag};
+}
+
+WRAP(bool, verifier_claim_failure, struct verifier *v, uint64_t tag)
 {
 	(void)v;
-	BUG_ON(q->hash[0] != '$');
-	if (n.n_verdicts == COUNT(n.verdicts))
-		return false;
-	n.verdicts[n.n_verdicts++] = (struct worker_command){.kind = WORKER_VERIFIED,
-		.tag = q->tag,
-		.good = q->known && span_eq(q->password, span_str("right"))};
+	(void)tag;
 	return true;
 }
 
@@ -285,7 +296,7 @@ void node_start(struct args *a)
 		.counters = counters_new(SLOTS, SLOTS, SERVERS),
 		.access = ring_new(1 << 14),
 		.control = mailbox_new(NULL, on_events, NULL),
-		.verifier = (struct verifier *)&n, /* only passed to verifier_ask() */
+		.verifier = (struct verifier *)&n, /* only passed to the wrappers */
 	};
 	load(a);
 	publish();

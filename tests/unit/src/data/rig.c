@@ -7,7 +7,7 @@
 #include "config/load.h"
 #include "data/middleware/registry.h"
 #include "net/listener_fd.h"
-#include "runtime/verify.h"
+#include "runtime/passwords/verify.h"
 
 #include <errno.h>
 #include <event2/event.h>

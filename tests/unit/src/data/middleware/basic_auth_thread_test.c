@@ -1,7 +1,7 @@
 /* Tests basic authentication: valid and invalid credentials, caching and throttling. */
 #include "../rig.h"
 
-#include "runtime/verify.h"
+#include "runtime/passwords/verify.h"
 
 #include <stdio.h>
 #include <stdlib.h>

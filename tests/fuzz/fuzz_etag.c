@@ -1,6 +1,6 @@
-/* data/middleware/etag: a restored value never grows, and a marked tag comes back as it was issued. */
+/* data/middleware/compress/etag: a restored value never grows, and a marked tag comes back as it was issued. */
 #include "base/bug.h"
-#include "data/middleware/etag.h"
+#include "data/middleware/compress/etag.h"
 
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-#include "data/middleware/encoder.h"
+#include "data/middleware/compress/encoder.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* gzip at the default level, decoded by zlib. A build without ISA-L must pass too. */
-#include "data/middleware/encoder.h"
-#include "data/middleware/isal_gzip.h"
+#include "data/middleware/compress/encoder.h"
+#include "data/middleware/compress/isal_gzip.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* A streaming gzip encoder on Intel's ISA-L, for encoder.c. Thread: one at a time for each encoder. */
-#ifndef DATA_MIDDLEWARE_ISAL_GZIP_H
-#define DATA_MIDDLEWARE_ISAL_GZIP_H
+#ifndef DATA_MIDDLEWARE_COMPRESS_ISAL_GZIP_H
+#define DATA_MIDDLEWARE_COMPRESS_ISAL_GZIP_H
 
-#include "data/middleware/encoder.h"
+#include "data/middleware/compress/encoder.h"
 
 struct isal_gzip;
 

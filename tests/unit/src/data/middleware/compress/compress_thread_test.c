@@ -1,5 +1,5 @@
 /* Tests which responses are compressed, and that they decompress to the original bytes. */
-#include "../rig.h"
+#include "../../rig.h"
 #include "base/asan.h"
 
 #include <stdio.h>

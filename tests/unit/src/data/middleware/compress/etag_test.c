@@ -1,4 +1,4 @@
-#include "data/middleware/etag.h"
+#include "data/middleware/compress/etag.h"
 
 #include <criterion/criterion.h>
 

@@ -1,8 +1,8 @@
-#include "data/middleware/encoder.h"
+#include "data/middleware/compress/encoder.h"
 
 #include "base/asan.h"
 #include "base/bug.h"
-#include "data/middleware/isal_gzip.h"
+#include "data/middleware/compress/isal_gzip.h"
 
 #include <stdlib.h>
 #include <zlib.h>

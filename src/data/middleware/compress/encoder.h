@@ -1,8 +1,8 @@
 /* Streaming gzip and zstd encoders, and a worker's pool of them. For any level and body size, an
  * encoder takes about 175 KiB with ISA-L, 270 KiB with zlib and at most 600 KiB with zstd.
  * Thread: the pool's worker. */
-#ifndef DATA_MIDDLEWARE_ENCODER_H
-#define DATA_MIDDLEWARE_ENCODER_H
+#ifndef DATA_MIDDLEWARE_COMPRESS_ENCODER_H
+#define DATA_MIDDLEWARE_COMPRESS_ENCODER_H
 
 #include "base/span.h"
 #include "http/coding.h"

@@ -5,8 +5,8 @@
  * it from a weak tag of the server, which must come back unchanged. Apache's and Caddy's suffix, -gzip,
  * would not do, because they may be that server.
  */
-#ifndef DATA_MIDDLEWARE_ETAG_H
-#define DATA_MIDDLEWARE_ETAG_H
+#ifndef DATA_MIDDLEWARE_COMPRESS_ETAG_H
+#define DATA_MIDDLEWARE_COMPRESS_ETAG_H
 
 #include "base/span.h"
 

@@ -1,6 +1,6 @@
 #include "config-build.h"
 
-#include "data/middleware/isal_gzip.h"
+#include "data/middleware/compress/isal_gzip.h"
 
 #include <stdlib.h>
 

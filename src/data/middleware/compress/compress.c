@@ -2,8 +2,8 @@
  * uncompressed if the worker has no free encoder. */
 #include "data/http/middleware.h"
 #include "data/io/loop.h"
-#include "data/middleware/encoder.h"
-#include "data/middleware/etag.h"
+#include "data/middleware/compress/encoder.h"
+#include "data/middleware/compress/etag.h"
 #include "http/bytes.h"
 #include "http/coding.h"
 

@@ -24,3 +24,12 @@ void *sparse_new(size_t n, size_t size)
 		asan_poison((char *)p + n * size, bytes - n * size);
 	return p;
 }
+
+void sparse_free(void *p, size_t bytes)
+{
+	size_t page = (size_t)sysconf(_SC_PAGESIZE), skipped = -(uintptr_t)p % page;
+
+	if (bytes >= skipped + page)
+		madvise((char *)p + skipped, (bytes - skipped) / page * page, MADV_DONTNEED);
+	free(p);
+}

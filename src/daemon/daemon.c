@@ -19,6 +19,7 @@
 #include "daemon/privilege.h"
 #include "daemon/readable.h"
 #include "daemon/start_failure.h"
+#include "data/middleware/compress/copies.h"
 #include "data/middleware/registry.h"
 #include "data/worker/worker.h"
 #include "keeper/keeper.h"
@@ -76,6 +77,7 @@ struct daemon {
 	struct generations generations;
 	struct load *load;
 	struct qsbr *snapshots;
+	struct copies *copies;
 	struct verifier *verifier;
 	pthread_t verifier_thread;
 	bool verifying;
@@ -168,6 +170,7 @@ static bool make_worker(struct daemon *d, unsigned index)
 		.index = index,
 		.snapshots = d->snapshots,
 		.load = d->load,
+		.copies = d->copies,
 		.counters = w->counters,
 		.access = w->access,
 		.control = d->control->mailbox,
@@ -309,7 +312,8 @@ static bool make_shared(struct daemon *d)
 	d->handles = calloc(d->n_workers, sizeof(*d->handles));
 	d->snapshots = qsbr_new((unsigned)d->n_workers, snapshot_free);
 	d->verifier = verifier_new();
-	if (!d->workers || !d->handles || !d->snapshots || !d->verifier)
+	d->copies = copies_new();
+	if (!d->workers || !d->handles || !d->snapshots || !d->verifier || !d->copies)
 		return out_of_memory(d);
 	return make_first(d) && make_counters(d);
 }
@@ -530,6 +534,7 @@ static void tear_down(struct daemon *d)
 		counters_free(d->workers[i].counters);
 	}
 	verifier_free(d->verifier);
+	copies_free(d->copies);
 	qsbr_free(d->snapshots);
 	if (!d->first)
 		config_free(d->config);

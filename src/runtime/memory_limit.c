@@ -2,6 +2,7 @@
 
 #include "base/mono.h"
 #include "base/system_memory.h"
+#include "base/thread_cpu.h"
 
 #include <sys/param.h>
 #include <unistd.h>
@@ -48,14 +49,6 @@ uint64_t memory_limit_bytes(const struct memory_limit *m, const struct config *c
 uint64_t memory_limit_used(const struct memory_limit *m)
 {
 	return system_memory_resident(m->fd);
-}
-
-static uint64_t thread_cpu_us(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-	return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
 }
 
 void memory_limit_trim(struct memory_limit *m)

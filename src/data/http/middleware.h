@@ -11,6 +11,7 @@
 #include "http/reply.h"
 
 struct added_rules;
+struct copies;
 struct verifier;
 
 /* A request that stays suspended this long gets 503. */
@@ -67,6 +68,7 @@ struct http_body_filter {
 /* The worker's services. A middleware may keep these pointers for the life of the worker. */
 struct middleware_deps {
 	struct loop *loop;
+	struct copies *copies;	 /* of compressed bodies; may be NULL */
 	struct mailbox *mailbox; /* commands sent here reach worker_command */
 	struct verifier *verifier;
 };

@@ -18,6 +18,7 @@ struct worker {
 	struct streams streams;
 	struct http_proxy *proxy;
 	struct middleware_set *middleware;
+	struct copies *copies; /* shared by all workers; may be NULL */
 	struct http *http;
 	struct http3_server *http3;
 	struct listeners listeners;

@@ -1,6 +1,7 @@
 #include "data/worker/shedding.h"
 
 #include "base/array.h"
+#include "data/middleware/compress/copies.h"
 #include "data/mux/holding.h"
 #include "data/proxy/holding.h"
 #include "data/proxy/http2_upstream.h"
@@ -215,6 +216,7 @@ static size_t end_holders(struct worker *w)
 /* Returns unused memory to the system, and measures again. */
 static void release_unused(struct worker *w)
 {
+	copies_clear(w->copies);
 	frontend_trim(w->http);
 	buffers_trim_all(&w->loop.buffers);
 	memory_limit_trim(&w->loop.load->memory);

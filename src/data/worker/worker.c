@@ -118,6 +118,7 @@ static bool init_http(struct worker *w, struct verifier *verifier)
 {
 	const struct middleware_deps deps = {
 		.loop = &w->loop,
+		.copies = w->copies,
 		.mailbox = w->mailbox,
 		.verifier = verifier,
 	};
@@ -151,6 +152,7 @@ static bool init(struct worker *w, const struct worker_setup *setup)
 	timer_init(&w->trim, on_trim);
 	timer_init(&w->renewal, on_renewal);
 	shedding_init(w);
+	w->copies = setup->copies;
 	if (!init_loop(&w->loop, setup))
 		return false;
 	poller_set_counter(w->loop.poller, &w->loop.counters->steps);

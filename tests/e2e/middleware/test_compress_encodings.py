@@ -10,7 +10,7 @@ import zlib
 import pytest
 
 from harness import actors
-from harness.lab import SLOW
+from harness.lab import SLOW, wait_until
 from harness.labs import h3_lab
 from harness.labs.endpoints import Http1, loopback_namespace
 from harness.labs.sites_lab import sites_lab
@@ -87,9 +87,10 @@ def decoded(client):
     return text, decoder.eof
 
 
-def fetch(bed, accept, path="/", protocol="h2", body=BODY[:2000], status=200, headers=()):
+def fetch(bed, accept, path="/", protocol="h2", body=BODY[:2000], status=200, headers=(), cache="private"):
+    """A private body is not remembered, so no test depends on earlier ones."""
     client, server = request(bed, accept, path, protocol)
-    server.respond(status, len(body), [TEXT, *headers])
+    server.respond(status, len(body), [TEXT, ("cache-control", cache), *headers])
     while body:
         room = bed.until(server.room, "room for the response")
         server.send_body(body[:room], last=len(body) <= room)
@@ -98,8 +99,20 @@ def fetch(bed, accept, path="/", protocol="h2", body=BODY[:2000], status=200, he
     return client
 
 
-def open_stream(bed, accept, protocol="h2"):
-    client, server = request(bed, accept, protocol=protocol)
+def await_copy(bed, encoding, path, body):
+    """Returns the length of the remembered copy."""
+    def fetch_length():
+        client = fetch(bed, encoding, path, body=body, cache="public")
+        assert decoded(client) == (body, True)
+        bed.close_all()
+        return len(client.body)
+
+    first = fetch_length()
+    return wait_until(lambda: (length := fetch_length()) < first * 0.97 and length, 60, "the copy")
+
+
+def open_stream(bed, accept, protocol="h2", path="/"):
+    client, server = request(bed, accept, path, protocol)
     server.send_head("HTTP/1.1 200 OK", [("content-type", "text/event-stream"), ("transfer-encoding", "chunked")])
     bed.until(lambda: client.status, "the response head")
     return client, server
@@ -184,12 +197,80 @@ def test_gzip_comes_from_isal_unless_the_route_has_a_level(bed):
     assert fetch(bed, "zstd").body == fetch(bed, "zstd", "/four").body
 
 
-def test_both_encodings_share_the_limit_of_a_worker(bed):
+@each_encoding
+@each_protocol
+@pytest.mark.parametrize("path", ["/http", "/h2c"])
+def test_a_body_that_repeats_gets_smaller(bed, path, protocol, encoding):
+    path, body = f"{path}/{protocol}.js", BODY[:12_000]
+    length = await_copy(bed, encoding, path, body)
+
+    def gets_copy():
+        client = fetch(bed, encoding, path, protocol, body, headers=[("etag", '"x"')], cache="public")
+        assert decoded(client) == (body, True) and client.headers["etag"] == 'W/"x-aegislb"'
+        return len(payload(client)[0]) == length
+
+    wait_until(gets_copy, what="the copy")  # a busy machine can delay the server for too long
+
+
+@each_encoding
+@each_protocol
+def test_the_start_of_a_remembered_body_arrives_while_the_server_pauses(bed, protocol, encoding):
+    path, body = f"/slow-{protocol}", BODY[:12_000]
+    await_copy(bed, encoding, path, body)
+    client, server = request(bed, encoding, path, protocol)
+    server.respond(200, len(body), [TEXT])
+    server.send_body(body[:9000])
+    bed.until(lambda: client.status and decoded(client) == (body[:9000], False), "the start")
+    server.send_body(body[9000:].upper(), last=True)
+    bed.until(lambda: payload(client)[1], "the end")
+    assert decoded(client) == (body[:9000] + body[9000:].upper(), True)
+
+
+def test_a_truncated_body_is_not_completed_from_the_copy(bed):
+    body = BODY[:12_000]
+    await_copy(bed, "gzip", "/truncated", body)
+    client, server = request(bed, "gzip", "/truncated", "https")
+    server.respond(200, len(body), [TEXT])
+    server.send_body(body[:-1])
+    server.close()
+    bed.until(lambda: client.eof, "the abort")
+    assert not decoded(client)[1] and not payload(client)[1]
+
+
+def use_all_encoders(bed):
     wanted = ["zstd", "gzip"] * 32
     assert [open_stream(bed, encoding)[0].headers["content-encoding"] for encoding in wanted] == wanted
-    assert fetch(bed, BROWSER).body == BODY[:2000]
+
+
+@pytest.mark.parametrize("path", ["/default", "/four"])
+def test_responses_beyond_64_open_streams_are_compressed(bed, path):
+    use_all_encoders(bed)
+    for protocol in ["https", "h2"]:
+        client = fetch(bed, BROWSER, path, protocol, BODY)
+        assert client.headers["content-encoding"] == "gzip" and decoded(client) == (BODY, True)
+        assert len(client.body) < len(BODY) / 2
+    noise = random.Random(1).randbytes(200_000)
+    assert decoded(fetch(bed, "gzip", path, body=noise)) == (noise, True)
+    assert decoded(fetch(bed, BROWSER, "/only")) == (BODY[:2000], True)
+    for events in [[], [b"data: 1\n\n", BODY[:70_000], b"\n"]]:
+        client, server = open_stream(bed, "gzip", "https", path)
+        for count, event in enumerate(events, 1):
+            server.write(b"%x\r\n%s\r\n" % (len(event), event))
+            bed.until(lambda: decoded(client) == (b"".join(events[:count]), False), "the event")
+        server.write(b"0\r\n\r\n")
+        bed.until(lambda: payload(client)[1], "the end")
+        assert decoded(client) == (b"".join(events), True)
     bed.clients[1].reset()
-    bed.until(lambda: fetch(bed, BROWSER).headers.get("content-encoding") == "zstd", "a free encoder")
+    bed.until(lambda: fetch(bed, BROWSER).headers["content-encoding"] == "zstd", "a free encoder")
+
+
+@each_encoding
+def test_a_remembered_body_can_change_while_all_encoders_are_in_use(bed, encoding):
+    body = BODY[:40_000]
+    await_copy(bed, encoding, "/crowded", body)
+    use_all_encoders(bed)
+    for sent in [body, body[:-1] + b"!"]:
+        assert decoded(fetch(bed, encoding, "/crowded", body=sent, cache="public")) == (sent, True)
 
 
 @pytest.fixture

@@ -1,4 +1,5 @@
 /* Checks whether this process can take visitors: its ports, its descriptors and its stalls. */
+#include "base/thread_cpu.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
 #include "control/core/workers/workers.h"
@@ -113,14 +114,6 @@ static void check_descriptors(struct vip *v, struct vip_results *r)
 }
 
 /* --- stalls --- */
-
-static uint64_t thread_cpu_us(void)
-{
-	struct timespec ts = {0};
-
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
-	return (uint64_t)ts.tv_sec * 1000000 + (uint64_t)ts.tv_nsec / 1000;
-}
 
 static bool is_within(struct mono at, struct mono now, uint32_t ms)
 {

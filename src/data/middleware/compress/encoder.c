@@ -5,6 +5,7 @@
 #include "data/middleware/compress/isal_gzip.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <zlib.h>
 #include <zstd.h>
 
@@ -17,6 +18,10 @@ enum {
 	WINDOW_LOG = 16,
 	TABLE_LOG = 14,
 	LEVEL_OFFSET = 3, /* level 4 is zstd's level 1 */
+	BEST_ZSTD_LEVEL = 17,
+	BEST_WINDOW_LOG = 21,
+	BEST_HASH_LOG = 19,
+	BEST_CHAIN_LOG = 20,
 };
 
 enum library { LIBRARY_ZLIB, LIBRARY_ISAL, LIBRARY_ZSTD, LIBRARY_COUNT };
@@ -102,16 +107,18 @@ static enum encoder_result isal_run(struct encoder *e, uint8_t *out, size_t room
 /* The setters fail only for a value out of range. A known size makes a short body's state smaller. */
 static bool zstd_start(struct encoder *e, unsigned level, uint64_t size_bytes)
 {
+	bool is_best = level == ENCODER_BEST_LEVEL;
+
 	if (!e->zstd)
 		e->zstd = ZSTD_createCCtx();
 	if (!e->zstd)
 		return false;
 	ZSTD_CCtx_reset(e->zstd, ZSTD_reset_session_only);
 	ZSTD_CCtx_setParameter(e->zstd, ZSTD_c_compressionLevel,
-		level > LEVEL_OFFSET ? (int)level - LEVEL_OFFSET : 1);
-	ZSTD_CCtx_setParameter(e->zstd, ZSTD_c_windowLog, WINDOW_LOG);
-	ZSTD_CCtx_setParameter(e->zstd, ZSTD_c_hashLog, TABLE_LOG);
-	ZSTD_CCtx_setParameter(e->zstd, ZSTD_c_chainLog, TABLE_LOG);
+		is_best ? BEST_ZSTD_LEVEL : MAX((int)level - LEVEL_OFFSET, 1));
+	ZSTD_CCtx_setParameter(e->zstd, ZSTD_c_windowLog, is_best ? BEST_WINDOW_LOG : WINDOW_LOG);
+	ZSTD_CCtx_setParameter(e->zstd, ZSTD_c_hashLog, is_best ? BEST_HASH_LOG : TABLE_LOG);
+	ZSTD_CCtx_setParameter(e->zstd, ZSTD_c_chainLog, is_best ? BEST_CHAIN_LOG : TABLE_LOG);
 	if (size_bytes != ENCODER_UNKNOWN_SIZE)
 		ZSTD_CCtx_setPledgedSrcSize(e->zstd, size_bytes);
 	return true;
@@ -179,6 +186,11 @@ void encoder_pool_free(struct encoder_pool *pool)
 	free(pool);
 }
 
+bool encoder_pool_is_full(const struct encoder_pool *pool)
+{
+	return pool->n_busy >= ENCODER_BUSY_MAX;
+}
+
 static enum library library_for(enum http_encoding encoding, unsigned level)
 {
 	if (encoding == HTTP_ENCODING_ZSTD)
@@ -193,7 +205,9 @@ static bool start(struct encoder *e, unsigned level, uint64_t size_bytes)
 		return isal_start(e);
 	if (level == ENCODER_DEFAULT_LEVEL)
 		level = FALLBACK_LEVEL;
-	return e->library == LIBRARY_ZSTD ? zstd_start(e, level, size_bytes) : gzip_start(e, level);
+	if (e->library == LIBRARY_ZSTD)
+		return zstd_start(e, level, size_bytes);
+	return gzip_start(e, MIN(level, Z_BEST_COMPRESSION));
 }
 
 struct encoder *encoder_take(
@@ -203,8 +217,6 @@ struct encoder *encoder_take(
 	struct idle_encoders *idle = &pool->idle[library];
 	struct encoder *e;
 
-	if (pool->n_busy == ENCODER_BUSY_MAX)
-		return NULL;
 	e = idle->n > 0 ? pop_idle(idle) : calloc(1, sizeof(*e));
 	if (!e)
 		return NULL;

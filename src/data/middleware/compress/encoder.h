@@ -1,6 +1,6 @@
-/* Streaming gzip and zstd encoders, and a worker's pool of them. For any level and body size, an
+/* Streaming gzip and zstd encoders, and a worker's pool of them. For levels up to 9 and any body size, an
  * encoder takes about 175 KiB with ISA-L, 270 KiB with zlib and at most 600 KiB with zstd.
- * Thread: the pool's worker. */
+ * Thread: the pool's owner. */
 #ifndef DATA_MIDDLEWARE_COMPRESS_ENCODER_H
 #define DATA_MIDDLEWARE_COMPRESS_ENCODER_H
 
@@ -8,10 +8,12 @@
 #include "http/coding.h"
 
 enum {
-	ENCODER_BUSY_MAX = 64, /* in one pool, for all encodings together */
+	ENCODER_BUSY_MAX = 64, /* with as many in use, a pool is full */
+	ENCODER_BYTES_MAX = 600 << 10,
 	ENCODER_INPUT_MAX = 8192,
 	ENCODER_FLUSH_ROOM_MIN = 16, /* with less, a gzip flush can repeat its marker forever */
 	ENCODER_DEFAULT_LEVEL = 0,   /* ISA-L for gzip if the build has it, and otherwise level 4 */
+	ENCODER_BEST_LEVEL = 10, /* for the background: it is slow, and zstd takes up to 9 MiB */
 };
 
 #define ENCODER_UNKNOWN_SIZE UINT64_MAX
@@ -37,8 +39,11 @@ struct encoder_pool *encoder_pool_new(void);
 /* All encoders must have been put back. */
 void encoder_pool_free(struct encoder_pool *pool);
 
-/* Starts a stream of size_bytes of input, at a level from 1 to 9 or ENCODER_DEFAULT_LEVEL. Returns
- * NULL if ENCODER_BUSY_MAX encoders are in use, or if out of memory. */
+/* A full pool still hands out encoders. The caller decides whether it can afford one more. */
+bool encoder_pool_is_full(const struct encoder_pool *pool);
+
+/* Starts a stream of size_bytes of input, at a level from 1 to 9 or one of the named ones. Returns NULL if out
+ * of memory. */
 struct encoder *encoder_take(struct encoder_pool *pool, enum http_encoding encoding, unsigned level,
 	uint64_t size_bytes);
 

@@ -3,8 +3,6 @@
 #include "base/wire.h"
 #include "http/head.h"
 
-#include <stdio.h>
-
 static const char last_chunk[] = "0\r\n";
 
 void http_flow_begin(struct http_flow *f, struct http_body body, bool chunks)
@@ -17,18 +15,27 @@ void http_flow_begin(struct http_flow *f, struct http_body body, bool chunks)
 	};
 }
 
+/* With small chunks, snprintf() would cost more than the rest of the conversion. */
+static void put_chunk_size(struct wire_writer *w, size_t n)
+{
+	char line[2 * sizeof(n) + 2];
+	size_t at = sizeof(line);
+
+	line[--at] = '\n';
+	line[--at] = '\r';
+	do
+		line[--at] = "0123456789abcdef"[n % 16];
+	while ((n /= 16) > 0);
+	wire_put_bytes(w, span_of(line + at, sizeof(line) - at));
+}
+
 static void put_data(struct http_flow *f, struct wire_writer *w, struct span data)
 {
-	char size[16];
-
-	if (!f->chunks) {
-		wire_put_bytes(w, data);
-		return;
-	}
-	snprintf(size, sizeof(size), "%zx\r\n", data.n);
-	wire_put_text(w, size);
+	if (f->chunks)
+		put_chunk_size(w, data.n);
 	wire_put_bytes(w, data);
-	wire_put_text(w, "\r\n");
+	if (f->chunks)
+		wire_put_text(w, "\r\n");
 }
 
 static void put_last_chunk(struct http_flow *f, struct wire_writer *w)
@@ -90,6 +97,12 @@ static void move_plain(struct http_flow *f, struct span *in, struct wire_writer 
 		put_end(f, w);
 }
 
+/* Tests whether the next line of n input bytes fits into the output, even if it is a trailer. */
+static bool has_room_for_line(size_t n, const struct wire_writer *w)
+{
+	return wire_room(w) >= HTTP_FLOW_ROOM || wire_room(w) >= n + HTTP_FLOW_OVERHEAD;
+}
+
 /* Forwards one piece of a chunked body. Returns false if no further progress is possible. */
 static bool move_chunk(struct http_flow *f, struct span *in, struct wire_writer *w)
 {
@@ -97,7 +110,7 @@ static bool move_chunk(struct http_flow *f, struct span *in, struct wire_writer 
 	bool in_data = f->_in.left > 0;
 	size_t n = in_data ? fitting(f, in->n, w) : in->n;
 
-	if (n == 0 || (!in_data && wire_room(w) < HTTP_FLOW_ROOM))
+	if (n == 0 || (!in_data && !has_room_for_line(n, w)))
 		return false;
 	part = span_of(in->p, n);
 	f->_in.padded = f->padded;
@@ -130,6 +143,12 @@ static bool move_chunk(struct http_flow *f, struct span *in, struct wire_writer 
 	n = (size_t)(part.p - in->p);
 	*in = span_of(part.p, in->n - n);
 	return !f->done && !f->error;
+}
+
+size_t http_flow_room(const struct http_flow *f, size_t n)
+{
+	/* The input may begin and end inside a chunk, and both parts get framing of their own. */
+	return f->chunks || f->kind == HTTP_BODY_CHUNKED ? n + 2 * HTTP_FLOW_OVERHEAD : n;
 }
 
 size_t http_flow_move(struct http_flow *f, struct span *in, uint8_t *out, size_t room)

@@ -37,6 +37,10 @@ struct http_flow {
 
 void http_flow_begin(struct http_flow *f, struct http_body body, bool chunks);
 
+/* Returns the output space in which n bytes of input convert at once. Input whose lines end without
+ * CR grows more, and may take further calls. */
+size_t http_flow_room(const struct http_flow *f, size_t n);
+
 /* Converts until the input, the output space or the body ends. Returns the bytes written. */
 size_t http_flow_move(struct http_flow *f, struct span *in, uint8_t *out, size_t room);
 

@@ -65,10 +65,11 @@ struct proxy_request {
 	bool is_grpc;
 	bool is_http2; /* the protocol to the server */
 	bool response_keeps_alive;
-	bool keeps_up;		 /* the last send to the client did not block */
-	bool acknowledged;	 /* a quick TCP ACK was sent to the server */
-	bool client_ended;	 /* the client has closed its side of a tunnel */
-	bool renews_cookie;	 /* the sticky cookie must be renewed */
+	bool keeps_up;	    /* the last send to the client did not block */
+	bool fills_reads;   /* the last read from the server was large, so more is likely to wait */
+	bool acknowledged;  /* a quick TCP ACK was sent to the server */
+	bool client_ended;  /* the client has closed its side of a tunnel */
+	bool renews_cookie; /* the sticky cookie must be renewed */
 	bool has_foreign_cookie; /* the sticky cookie does not name this node */
 	bool has_failed_connect, has_timed_out;
 	bool has_claimed_slot; /* it waits beyond the queue timeout, for a stalled request to go */

@@ -21,10 +21,33 @@ static void acknowledge(struct http_exchange *x)
 	link_acknowledge(&u->link);
 }
 
+static bool is_large(const struct http_buffer *b)
+{
+	return b && b->size > 2 * HTTP_RELAY_CHUNK;
+}
+
+/* Frees the large buffers of a transfer that pauses. A read that ended inside a chunk's framing has left
+ * a few bytes, which move to a small buffer. */
+static void release_large_buffers(struct http_exchange *x)
+{
+	struct http_upstream *u = x->proxy->upstream;
+	struct http_buffer *small = NULL;
+
+	if (is_large(x->proxy->to_server) && !x->proxy->replayable && proxy_unsent(x).n == 0)
+		http_relay_forget_request(x);
+	if (!is_large(u->in) || u->is_stream || http_buffer_held(u->in).n > HTTP_RELAY_CHUNK ||
+		!http_buffer_reserve(http_relay_pool(x), &small, http_buffer_held(u->in).n))
+		return;
+	http_buffer_put(small, http_buffer_held(u->in));
+	http_buffer_drop(http_relay_pool(x), &u->in);
+	u->in = small;
+}
+
 static enum http_relay_state wait_for_edges(struct http_exchange *x)
 {
 	struct link *server = &x->proxy->upstream->link;
 
+	release_large_buffers(x);
 	if (!x->proxy->upstream->is_stream)
 		acknowledge(x);
 	if (!x->request_body.done && x->status == 0)

@@ -5,7 +5,11 @@
 #include "data/proxy/context.h"
 #include "data/proxy/relay.h"
 
-enum { HTTP_RELAY_CHUNK = 16384 }; /* bytes per body read */
+enum {
+	HTTP_RELAY_CHUNK = 16384, /* bytes per body read */
+	HTTP_RELAY_BULK =
+		65280, /* for a fast transfer: four TLS records that fit one 64 KiB packet */
+};
 
 static inline struct buffers *http_relay_pool(struct http_exchange *x)
 {

@@ -6,10 +6,34 @@
 #include "data/proxy/restart/accept.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
-enum { REPLAY_MAX = 16384 }; /* largest request that is kept for a retry */
+enum {
+	REPLAY_MAX = 16384, /* largest request that is kept for a retry */
+	READS_PER_SEND = 8,
+};
 
 /* --- from the client into to_server, once that is fully sent --- */
+
+/* Tests whether more of an HTTP/1 body may be waiting in the client's socket. */
+static bool can_read_socket(const struct http_exchange *x)
+{
+	return x->protocol->is_http1 && x->conn->link.readable && !x->request_body.done;
+}
+
+/* Returns how much to collect for one send, in a request that is too large for a retry. */
+static size_t send_size(const struct http_exchange *x)
+{
+	bool is_long = x->request_body.kind == HTTP_BODY_CHUNKED ||
+		       x->request_body.left > 2 * HTTP_RELAY_CHUNK;
+
+	return is_long && can_read_socket(x) ? HTTP_RELAY_BULK : HTTP_RELAY_CHUNK;
+}
+
+static size_t body_room(const struct http_buffer *to)
+{
+	return MIN(http_buffer_room(to), HTTP_RELAY_BULK - http_buffer_held(to).n);
+}
 
 /* Reserves room for more of the body. Keeps the sent bytes for a retry, until the request would exceed
  * REPLAY_MAX. */
@@ -20,15 +44,8 @@ static bool reserve_for_server(struct http_exchange *x)
 	if (x->proxy->replayable && kept + HTTP_FLOW_ROOM <= REPLAY_MAX)
 		return http_buffer_reserve(
 			http_relay_pool(x), &x->proxy->to_server, HTTP_FLOW_ROOM);
-	x->proxy->replayable = false;
-	x->proxy->sent = 0;
-	if (x->proxy->to_server &&
-		http_buffer_room(x->proxy->to_server) + x->proxy->to_server->end >=
-			HTTP_RELAY_CHUNK)
-		x->proxy->to_server->start = x->proxy->to_server->end = 0;
-	else
-		http_buffer_drop(http_relay_pool(x), &x->proxy->to_server);
-	return http_buffer_reserve(http_relay_pool(x), &x->proxy->to_server, HTTP_RELAY_CHUNK);
+	http_relay_forget_request(x);
+	return http_buffer_reserve(http_relay_pool(x), &x->proxy->to_server, send_size(x));
 }
 
 /* Counts body bytes. A client that has started its body no longer waits for 100 Continue. */
@@ -45,7 +62,7 @@ static enum http_relay_state move_body(struct http_exchange *x)
 	struct span in = http_buffer_held(*x->in);
 	size_t held = in.n, n;
 
-	n = http_flow_move(&x->request_body, &in, to->bytes + to->end, http_buffer_room(to));
+	n = http_flow_move(&x->request_body, &in, to->bytes + to->end, body_room(to));
 	to->end += (uint32_t)n;
 	http_buffer_take(http_relay_pool(x), x->in, held - in.n);
 	note_body(x, held - in.n);
@@ -99,21 +116,23 @@ static enum http_relay_state body_ended(struct http_exchange *x)
 	return HTTP_RELAY_WAIT;
 }
 
-static enum http_relay_state read_body(struct http_exchange *x)
+static enum http_relay_state read_body_once(struct http_exchange *x)
 {
-	uint64_t direct;
+	uint64_t direct = http_flow_direct(&x->request_body, body_room(x->proxy->to_server));
+	size_t held = http_buffer_held(*x->in).n;
 
-	if (!reserve_for_server(x))
-		return HTTP_RELAY_NO_MEMORY;
-	direct = http_flow_direct(&x->request_body, http_buffer_room(x->proxy->to_server));
 	if (!*x->in && direct > 0 && x->protocol->is_http1)
 		return read_body_direct(x, (size_t)direct);
 	if (*x->in) {
 		enum http_relay_state state = move_body(x);
 
-		if (state != HTTP_RELAY_WAIT || x->moved)
+		if (state != HTTP_RELAY_WAIT || http_buffer_held(*x->in).n < held)
 			return state;
 	}
+	/* The connection's own buffer has the size of a request head. */
+	if (!x->proxy->replayable && can_read_socket(x) &&
+		!http_buffer_reserve(http_relay_pool(x), x->in, HTTP_RELAY_CHUNK))
+		return HTTP_RELAY_NO_MEMORY;
 	switch (x->protocol->read(x)) {
 	case HTTP_READ_BYTES:
 		x->moved =
@@ -129,6 +148,21 @@ static enum http_relay_state read_body(struct http_exchange *x)
 		break;
 	}
 	return HTTP_RELAY_NO_MEMORY;
+}
+
+/* A read returns only one TLS record, so several reads fill a send. None waits for the client. */
+static enum http_relay_state read_body(struct http_exchange *x)
+{
+	enum http_relay_state state;
+	unsigned reads = 0;
+
+	if (!reserve_for_server(x))
+		return HTTP_RELAY_NO_MEMORY;
+	do
+		state = read_body_once(x);
+	while (state == HTTP_RELAY_WAIT && !x->proxy->replayable && can_read_socket(x) &&
+		body_room(x->proxy->to_server) >= HTTP_FLOW_ROOM && ++reads < READS_PER_SEND);
+	return state;
 }
 
 /* --- towards the server --- */

@@ -21,31 +21,65 @@
 
 enum {
 	REPLY_CHUNK = 32768, /* bytes per body read: two full TLS records */
-	BULK_CHUNK = 65280,  /* for a fast client: four TLS records that fit one 64 KiB packet */
 	PASSED_WHOLE = 4096, /* fewer bytes are copied to a smaller buffer */
 };
 
 /* --- from the server into x->out, once that is empty --- */
+
+/* Returns how much of a long body to read at a time. A client that stalls holds that much. */
+static size_t reply_chunk(const struct http_exchange *x)
+{
+	return x->proxy->keeps_up ? HTTP_RELAY_BULK : REPLY_CHUNK;
+}
+
+/* Tests whether much of the body is likely to be waiting. A slow stream never fills a read. */
+static bool expects_bulk(const struct http_exchange *x)
+{
+	return x->proxy->fills_reads && x->status != 0 &&
+	       (x->response_body.kind != HTTP_BODY_LENGTH ||
+		       x->response_body.left > HTTP_RELAY_CHUNK);
+}
+
+/* Makes room in the upstream's input buffer. Returns how many bytes to read, or 0 if out of memory. */
+static size_t reserve_input(struct http_exchange *x)
+{
+	struct http_upstream *u = x->proxy->upstream;
+	size_t held = http_buffer_held(u->in).n, want;
+
+	if (!expects_bulk(x) || held > HTTP_RELAY_CHUNK)
+		return http_buffer_reserve(http_relay_pool(x), &u->in, u->in ? 1 : HTTP_RELAY_CHUNK)
+			       ? http_buffer_room(u->in)
+			       : 0;
+	/* Our framing must not spill into one more TLS record. */
+	want = reply_chunk(x) - HTTP_FLOW_OVERHEAD - held;
+	return http_buffer_reserve(http_relay_pool(x), &u->in, want) ? want : 0;
+}
 
 /* Reads into the upstream's input buffer. Returns a byte count, 0 at the end, or a negative errno.
  * One read takes a medium response whole, and also shows that nothing follows it. */
 static ssize_t read_server(struct http_exchange *x)
 {
 	struct http_upstream *u = x->proxy->upstream;
+	size_t room;
 	ssize_t n;
 
 	if (u->is_stream)
 		return http2_upstream_read(u);
 	if (!u->link.readable)
 		return -EAGAIN;
-	if (!http_buffer_reserve(http_relay_pool(x), &u->in, u->in ? 1 : HTTP_RELAY_CHUNK))
+	room = reserve_input(x);
+	if (room == 0)
 		return -ENOMEM;
-	n = link_recv(&u->link, u->in->bytes + u->in->end, http_buffer_room(u->in));
+	n = link_recv(&u->link, u->in->bytes + u->in->end, room);
 	x->moved |= n > 0; /* even if nothing can be forwarded yet */
-	if (n > 0)
+	if (n > 0) {
 		u->in->end += (uint32_t)n;
-	else if (http_buffer_held(u->in).n == 0)
+		x->proxy->fills_reads = n >= HTTP_RELAY_CHUNK || (size_t)n == room;
+		if (n > REPLY_CHUNK * 3 / 4) /* see is_bulk() */
+			link_limit_unread(&u->link);
+	} else if (http_buffer_held(u->in).n == 0) {
 		http_buffer_drop(http_relay_pool(x), &u->in);
+	}
 	return n;
 }
 
@@ -72,15 +106,14 @@ static enum http_relay_state move_reply(struct http_exchange *x)
 {
 	struct http_upstream *u = x->proxy->upstream;
 	struct span in = http_buffer_held(u->in);
-	size_t held = in.n, n, want = HTTP_FLOW_ROOM;
+	size_t held = in.n, n;
 
 	if (x->response_body.done || held == 0)
 		return HTTP_RELAY_WAIT;
 	if (http_flow_direct(&x->response_body, held) == held && !u->is_stream)
 		return pass_reply(x, in);
-	if (held > want)
-		want = held < HTTP_RELAY_CHUNK ? held : HTTP_RELAY_CHUNK;
-	if (!http_buffer_reserve(http_relay_pool(x), &x->out, want))
+	if (!http_buffer_reserve(
+		    http_relay_pool(x), &x->out, http_flow_room(&x->response_body, held)))
 		return HTTP_RELAY_NO_MEMORY;
 	n = http_flow_move(
 		&x->response_body, &in, x->out->bytes + x->out->end, http_buffer_room(x->out));
@@ -463,7 +496,7 @@ static enum http_relay_state no_more_body(struct http_exchange *x, ssize_t n)
 static enum http_relay_state read_reply_direct(struct http_exchange *x, uint64_t direct)
 {
 	struct link *link = &x->proxy->upstream->link;
-	size_t chunk = x->proxy->keeps_up ? BULK_CHUNK : REPLY_CHUNK;
+	size_t chunk = reply_chunk(x);
 	ssize_t n;
 
 	if (!link->readable)

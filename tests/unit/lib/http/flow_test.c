@@ -157,6 +157,26 @@ Test(http_flow, large_chunk_comes_out_in_pieces_that_fit)
 	cr_expect_eq(in.n, 0);
 }
 
+Test(http_flow, any_part_of_a_body_converts_at_once_in_its_stated_room)
+{
+	const struct span all =
+		span_str("1\r\na\r\n11\r\n0123456789abcdefg\r\n2;x\r\nbc\r\n"
+			 "0\r\nX-Sum: 0123456789012345678901234567890123456789\r\n\r\n");
+
+	for (size_t cut = 0; cut < all.n; cut++)
+		for (int chunks = 0; chunks < 2; chunks++) {
+			struct span in = span_of(all.p, cut);
+
+			http_flow_begin(&flow, chunked, chunks);
+			flow.apart = true;
+			http_flow_move(&flow, &in, out, http_flow_room(&flow, in.n));
+			in.n = (size_t)(span_end(all) - in.p);
+			n_out = http_flow_move(&flow, &in, out, http_flow_room(&flow, in.n));
+			cr_expect(flow.done && in.n == 0, "cut at %zu", cut);
+			cr_expect(!chunks || memcmp(out + n_out - 2, "\r\n", 2) == 0);
+		}
+}
+
 Test(http_flow, close_ends_only_a_close_delimited_body)
 {
 	struct span in = span_str("abc");

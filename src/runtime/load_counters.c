@@ -15,6 +15,9 @@ enum { RATED_SOURCES = 32768 };
 /* All request limits share one memory budget, but each gets a minimum. */
 enum { RATED_SOURCES_ALL = 16 * RATED_SOURCES, RATED_SOURCES_MIN = 256 };
 
+/* All waiting requests at once would overflow the listen backlog of a server that has just started. */
+enum { RELEASE_BATCH = 32, RELEASE_PAUSE_MS = 15, RELEASE_COUNT_BITS = 8 };
+
 _Static_assert(sizeof(((struct load *)0)->hash_key) == crypto_shorthash_KEYBYTES,
 	"key of crypto_shorthash");
 
@@ -115,6 +118,7 @@ struct load *load_new(const struct load_size *size)
 	load->pages = sparse_new(LOAD_PAGES, sizeof(*load->pages));
 	load->address_checks = sparse_new(size->servers + 1, sizeof(*load->address_checks));
 	load->queued = sparse_new(size->backends + 1, sizeof(*load->queued));
+	load->releases = sparse_new(size->backends + 1, sizeof(*load->releases));
 	load->slots = fair_queue_new(load_server_queue(load, size->servers));
 	load->retry_budgets = sparse_new(size->backends + 1, sizeof(*load->retry_budgets));
 	load->shares = sparse_new(size->backends + 1, sizeof(*load->shares));
@@ -123,7 +127,8 @@ struct load *load_new(const struct load_size *size)
 	load->per_limit = sparse_new(size->limits + 1, sizeof(*load->per_limit));
 	if (!load->tickets || !load->active || !load->pages || !load->queued || !load->slots ||
 		!load->retry_budgets || !load->shares || !load->shares_table ||
-		!load->per_listener || !load->per_limit || !load->address_checks) {
+		!load->per_listener || !load->per_limit || !load->address_checks ||
+		!load->releases) {
 		load_free(load);
 		return NULL;
 	}
@@ -147,6 +152,7 @@ void load_free(struct load *load)
 	free(load->pages);
 	free(load->address_checks);
 	free(load->queued);
+	free(load->releases);
 	free(load->shares_table);
 	free(load->shares);
 	free(load->retry_budgets);
@@ -240,6 +246,24 @@ bool load_enter_queue(struct load *load, uint32_t backend, uint32_t max)
 void load_leave_queue(struct load *load, uint32_t backend)
 {
 	atomic_fetch_sub_explicit(&load->queued[backend], 1, memory_order_relaxed);
+}
+
+/* The value holds the time at which the next batch may begin, and below that the size of the current one. */
+bool load_take_release(struct load *load, uint32_t backend, struct mono now)
+{
+	_Atomic uint64_t *batch = &load->releases[backend];
+	uint64_t seen = atomic_load_explicit(batch, memory_order_relaxed), next;
+
+	do {
+		if (now.us >= seen >> RELEASE_COUNT_BITS)
+			next = mono_add_ms(now, RELEASE_PAUSE_MS).us << RELEASE_COUNT_BITS | 1;
+		else if (seen % (1 << RELEASE_COUNT_BITS) < RELEASE_BATCH)
+			next = seen + 1;
+		else
+			return false;
+	} while (!atomic_compare_exchange_weak_explicit(
+		batch, &seen, next, memory_order_relaxed, memory_order_relaxed));
+	return true;
 }
 
 bool load_enter(struct load *load, uint32_t max)

@@ -29,16 +29,18 @@ enum { LOAD_TIMED_SERVERS = 1024, LOAD_PAGES = 16384 };
 /* The daemon owns this struct, and all workers update it. */
 struct load {
 	alignas(64) _Atomic uint32_t connections; /* client connections open in this process */
-	uint8_t hash_key[16];			  /* secret for tables whose keys clients choose */
+	alignas(64) uint8_t hash_key[16];	  /* secret for tables whose keys clients choose */
 	/* The secret for cluster-wide limits. A worker that reads it during a change miscounts
 	 * one request. */
 	_Atomic uint64_t cluster_key[2];
 	uint32_t n_backends, n_listeners, n_limits, max_servers;
 	struct load_ticket *tickets; /* round-robin positions, by backend slot */
 	_Atomic uint32_t *queued;    /* queue length by backend slot */
+	_Atomic uint64_t *releases;  /* by backend slot: see load_take_release() */
 	struct fair_queue *slots;    /* shares the connection slots of full backends fairly */
-	_Atomic uint32_t *active;    /* by server id: connections open or being opened to it */
-	_Atomic uint32_t *pages;     /* LOAD_PAGES of them; see data/proxy/outcome.c */
+	/* By server id: connections open or being opened to it. Not padded, because leastconn scans it. */
+	_Atomic uint32_t *active;
+	_Atomic uint32_t *pages; /* LOAD_PAGES of them; see data/proxy/outcome.c */
 	/* By server id; see runtime/address_check.h. */
 	_Atomic uint64_t *address_checks;
 	/* Overload protection: lib/overload. The arrays are by backend slot. */
@@ -120,6 +122,10 @@ static inline uint32_t load_server_queue(const struct load *load, uint32_t serve
 /* Takes a queue entry, or returns false if `max` are taken. CONFIG_QUEUE_ANY means no limit. */
 bool load_enter_queue(struct load *load, uint32_t backend, uint32_t max);
 void load_leave_queue(struct load *load, uint32_t backend);
+
+/* Tests whether one more of the requests that waited for a backend's restart may be released now, and
+ * counts it. */
+bool load_take_release(struct load *load, uint32_t backend, struct mono now);
 
 /* Takes one of the process's client connection slots, or returns false. */
 bool load_enter(struct load *load, uint32_t max);

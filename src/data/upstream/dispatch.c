@@ -12,10 +12,7 @@ enum { BACKOFF_MAX_MS = 1000 }; /* before a failed server is tried again, as in 
 
 enum {
 	RESTART_QUEUE_LENGTH = 1000, /* without queue.length */
-	/* All waiting requests at once would overflow the listen backlog of a server that has just
-	 * started. */
-	RELEASE_BATCH = 32,
-	RELEASE_PAUSE_MS = 15,
+	REVIEW_PAUSE_MS = 15, /* between two passes over the requests that wait for a restart */
 };
 
 struct dispatch_queue {
@@ -24,7 +21,7 @@ struct dispatch_queue {
 	unsigned n_sticky;	/* clients that are restricted to some */
 	unsigned n_restart;	/* requests that wait for a restart */
 	uint64_t seen_snapshot; /* all of those have been resumed for this one */
-	struct mono next_release;
+	struct mono next_review;
 };
 
 bool dispatcher_init(struct dispatcher *dispatcher, struct connector *connector)
@@ -300,25 +297,26 @@ static void serve(struct dispatcher *dispatcher, struct dispatch_queue *q)
 	}
 }
 
-/* Resumes each request that waits for a restart once per snapshot. */
+/* Resumes each request that waits for a restart once per snapshot. After the outage, all workers
+ * together release them in batches. */
 static void serve_restart(struct dispatcher *dispatcher, size_t slot)
 {
 	const struct snapshot *v = loop_snapshot(dispatcher->loop);
 	struct dispatch_queue *q = &dispatcher->queues[slot];
 	struct mono now = loop_now(dispatcher->loop);
-	unsigned left = v->backends[slot].restart == RESTART_WAITING ? q->n_restart : RELEASE_BATCH;
+	bool is_paced = v->backends[slot].restart != RESTART_WAITING;
 	struct backlog_entry *e;
 
-	if (q->seen_snapshot == v->number || !mono_reached(now, q->next_release))
+	if (q->seen_snapshot == v->number || !mono_reached(now, q->next_review))
 		return;
-	q->next_release = mono_add_ms(now, RELEASE_PAUSE_MS);
+	q->next_review = mono_add_ms(now, REVIEW_PAUSE_MS);
 	backlog_rewind(&q->waiting, now);
 	while ((e = backlog_next(&q->waiting)) != NULL) {
 		struct dispatch *d = container_of(e, struct dispatch, waiting);
 
 		if (!d->awaits_restart || d->choice.snapshot_number == v->number)
 			continue;
-		if (left-- == 0)
+		if (is_paced && !load_take_release(dispatcher->loop->load, (uint32_t)slot, now))
 			return;
 		d->choice.snapshot_number = v->number;
 		d->may_select = true;

@@ -128,6 +128,11 @@ void poller_run(struct poller *p)
 			dispatch(p, events[i].data.u64, POLLER_READ);
 }
 
+int poller_fd(const struct poller *p)
+{
+	return p->fd;
+}
+
 void poller_set_counter(struct poller *p, _Atomic uint64_t *counter)
 {
 	p->counter = counter;
@@ -270,6 +275,13 @@ void poller_forget(struct poller *p, struct watch *w)
 	w->_watched = false;
 }
 
+void poller_remove(struct poller *p, struct watch *w)
+{
+	if (w->_watched)
+		epoll_ctl(p->fd, EPOLL_CTL_DEL, w->fd, NULL);
+	poller_forget(p, w);
+}
+
 bool poller_add_priority(struct poller *p, struct watch *w)
 {
 	uint32_t number = next_number(p);
@@ -298,8 +310,7 @@ void poller_remove_priority(struct poller *p, struct watch *w)
 {
 	if (!w->_watched)
 		return;
-	epoll_ctl(p->fd, EPOLL_CTL_DEL, w->fd, NULL);
 	forget_priority(p, key_of(w->fd, p->entries[w->fd].number));
-	poller_forget(p, w);
+	poller_remove(p, w);
 	w->_is_priority = false;
 }

@@ -48,6 +48,9 @@ unsigned poller_wait(struct poller *p, int timeout_ms);
 /* Runs the callbacks of the batch. */
 void poller_run(struct poller *p);
 
+/* Returns a descriptor that is readable while events wait, so that another poller can watch this one. */
+int poller_fd(const struct poller *p);
+
 /* Makes the poller increment *counter after each callback. Other threads may only read it. */
 void poller_set_counter(struct poller *p, _Atomic uint64_t *counter);
 
@@ -68,6 +71,9 @@ void poller_mute(struct poller *p, const struct watch *w);
 
 /* Stops callbacks, if any. The caller must then close the socket to remove it from epoll. */
 void poller_forget(struct poller *p, struct watch *w);
+
+/* Stops callbacks, and removes the socket from epoll. It stays open, and another poller may watch it. */
+void poller_remove(struct poller *p, struct watch *w);
 
 /*
  * Stops callbacks but keeps the epoll registration, so that the next watch needs no system call.

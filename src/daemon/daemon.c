@@ -21,6 +21,7 @@
 #include "daemon/start_failure.h"
 #include "data/middleware/compress/copies.h"
 #include "data/middleware/registry.h"
+#include "data/proxy/shared_pool.h"
 #include "data/worker/worker.h"
 #include "keeper/keeper.h"
 #include "keeper/status_socket.h"
@@ -78,6 +79,7 @@ struct daemon {
 	struct load *load;
 	struct qsbr *snapshots;
 	struct copies *copies;
+	struct shared_pool *shared_pool; /* NULL: there is only one worker */
 	struct verifier *verifier;
 	pthread_t verifier_thread;
 	bool verifying;
@@ -175,6 +177,7 @@ static bool make_worker(struct daemon *d, unsigned index)
 		.access = w->access,
 		.control = d->control->mailbox,
 		.verifier = d->verifier,
+		.shared_pool = d->shared_pool,
 	};
 
 	w->worker = worker_new(&setup);
@@ -185,6 +188,14 @@ static bool make_worker(struct daemon *d, unsigned index)
 	d->handles[index].mailbox = worker_mailbox(w->worker);
 	fair_queue_join(d->load->slots, index, worker_mailbox(w->worker));
 	return true;
+}
+
+static bool make_shared_pool(struct daemon *d)
+{
+	if (d->n_workers == 1)
+		return true;
+	d->shared_pool = shared_pool_new((unsigned)d->n_workers, d->load->max_servers);
+	return d->shared_pool || out_of_memory(d);
 }
 
 static bool make_counters(struct daemon *d)
@@ -315,7 +326,7 @@ static bool make_shared(struct daemon *d)
 	d->copies = copies_new();
 	if (!d->workers || !d->handles || !d->snapshots || !d->verifier || !d->copies)
 		return out_of_memory(d);
-	return make_first(d) && make_counters(d);
+	return make_first(d) && make_counters(d) && make_shared_pool(d);
 }
 
 static bool is_upgrade(const struct daemon *d)
@@ -524,6 +535,7 @@ static void tear_down(struct daemon *d)
 	sockets_release(&d->sockets);
 	for (size_t i = 0; d->workers && i < d->n_workers; i++)
 		worker_free(d->workers[i].worker);
+	shared_pool_free(d->shared_pool);
 	control_free(d->control);
 	cluster_ports_close(&d->ports);
 	if (d->anycast_device >= 0)

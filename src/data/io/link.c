@@ -60,6 +60,12 @@ bool link_watch(struct link *l, struct poller *p, bool writes)
 	return poller_watch(p, &l->watch, writes);
 }
 
+void link_unwatch(struct link *l, struct poller *p)
+{
+	poller_remove(p, &l->watch);
+	l->watches_writes = false;
+}
+
 /* With TLS, `readable` also covers OpenSSL's read-ahead buffer. It starts as true, because data
  * that is read with the end of the handshake produces no further poll event. */
 bool link_secure(

@@ -68,6 +68,9 @@ static inline bool link_is_open(const struct link *l)
  * false if out of memory. */
 bool link_watch(struct link *l, struct poller *p, bool writes);
 
+/* Stops watching a link that stays open, so that another poller can watch it. */
+void link_unwatch(struct link *l, struct poller *p);
+
 /* Starts server-side TLS. `first` holds bytes already read. Returns false if out of memory. */
 bool link_secure(
 	struct link *l, struct loop *loop, const struct tls_listener *at, struct span first);

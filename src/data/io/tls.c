@@ -148,7 +148,6 @@ static long on_bio_ctrl(BIO *bio, int command, long number, void *p)
 	return command == BIO_CTRL_FLUSH; /* nothing is buffered, so a flush succeeds */
 }
 
-/* Creates the BIO method, once per worker. */
 static BIO_METHOD *make_method(void)
 {
 	BIO_METHOD *m = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "aegislb socket");
@@ -158,6 +157,22 @@ static BIO_METHOD *make_method(void)
 		return m;
 	BIO_meth_free(m);
 	return NULL;
+}
+
+/* All workers use one method, because a connection to a server can outlive the worker that opened it. Returns
+ * NULL if out of memory. */
+static const BIO_METHOD *bio_method(void)
+{
+	static _Atomic(BIO_METHOD *) method;
+	BIO_METHOD *known = atomic_load(&method), *made;
+
+	if (known)
+		return known;
+	made = make_method();
+	if (atomic_compare_exchange_strong(&method, &known, made))
+		return made;
+	BIO_meth_free(made);
+	return known;
 }
 
 /* Notes key update requests, and stops a flood of records without data. OpenSSL reads such records
@@ -180,12 +195,9 @@ static void on_message(
 
 bool tls_set_bio(struct tls *t)
 {
-	struct tls_cache *cache = &t->loop->tls;
-	BIO *bio;
+	const BIO_METHOD *method = bio_method();
+	BIO *bio = method ? BIO_new(method) : NULL;
 
-	if (!cache->bio)
-		cache->bio = make_method();
-	bio = cache->bio ? BIO_new(cache->bio) : NULL;
 	if (!bio)
 		return false;
 	BIO_set_data(bio, t);
@@ -343,8 +355,6 @@ void tls_cache_release(struct tls_cache *cache)
 	tls_clients_release(cache->hop);
 	free(cache->hop);
 	cache->hop = NULL;
-	BIO_meth_free(cache->bio);
-	cache->bio = NULL;
 }
 
 /* --- handshake --- */

@@ -16,7 +16,6 @@ struct loop;
 
 /* OpenSSL objects that one worker reuses. Starts zeroed. */
 struct tls_cache {
-	struct bio_method_st *bio;
 	struct tls *spares;
 	unsigned n_spares;
 	struct tls_session *sessions; /* sessions with servers; allocated on first use */

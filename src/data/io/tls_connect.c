@@ -49,6 +49,13 @@ static struct tls_session *session_slot(struct loop *loop, uint64_t key)
 	return &set[loop->sequence % SESSION_WAYS];
 }
 
+static bool ensure_sessions(struct loop *loop)
+{
+	if (!loop->tls.sessions)
+		loop->tls.sessions = calloc(SESSIONS, sizeof(*loop->tls.sessions));
+	return loop->tls.sessions != NULL;
+}
+
 void tls_sessions_free(struct tls_session *sessions)
 {
 	for (size_t i = 0; sessions && i < SESSIONS; i++)
@@ -64,9 +71,7 @@ struct tls *tls_connect_new(struct loop *loop, const struct tls_target *target, 
 		proxy_header_sign(loop_snapshot(loop), fd, target->addr, target->preamble, copy);
 	struct outgoing *o;
 
-	if (!loop->tls.sessions)
-		loop->tls.sessions = calloc(SESSIONS, sizeof(*loop->tls.sessions));
-	o = loop->tls.sessions ? malloc(sizeof(*o) + preamble.n) : NULL;
+	o = ensure_sessions(loop) ? malloc(sizeof(*o) + preamble.n) : NULL;
 	if (!o)
 		return NULL;
 	*o = (struct outgoing){
@@ -86,6 +91,18 @@ struct tls *tls_connect_new(struct loop *loop, const struct tls_target *target, 
 	}
 	tls_client_resume(o->tls.ssl, &o->resumption);
 	return &o->tls;
+}
+
+bool tls_connect_move(struct tls *t, struct loop *loop)
+{
+	struct outgoing *o = (struct outgoing *)t;
+
+	t->loop = loop;
+	o->counters = NULL; /* they count only handshakes */
+	if (!ensure_sessions(loop))
+		return false;
+	o->resumption.slot = session_slot(loop, o->resumption.key);
+	return true;
 }
 
 /* Sends the clear-text preamble corked, so that it shares a segment with the ClientHello. */

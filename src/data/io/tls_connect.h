@@ -21,6 +21,10 @@ struct tls_target {
  * Returns NULL if out of memory. */
 struct tls *tls_connect_new(struct loop *loop, const struct tls_target *target, int fd);
 
+/* Moves an established connection to the calling worker, whose cache gets its later session tickets. Returns
+ * false if out of memory. The connection may then only be closed. */
+bool tls_connect_move(struct tls *t, struct loop *loop);
+
 /* Continues the handshake. Returns 0 when it is done, -EAGAIN, or a negative errno or TLS error
  * code. With `sends_next`, the last message is corked and the caller must send data at once.
  *

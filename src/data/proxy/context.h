@@ -11,20 +11,25 @@ struct http2_upstream_list {
 	uint32_t streams_max; /* last announced; 0: unknown */
 };
 
-enum { POOL_NAME_BUCKETS = 251 };
+struct shared_pool;
 
 struct http_pool {
 	struct http2_upstream_list *servers; /* by server id */
 	struct list connections;	     /* all HTTP/2 connections */
 	struct list flushes;		     /* connections with pending work */
 	struct list flush_mark;		     /* ends the batch that is running */
-	struct list *by_server; /* idle HTTP/1 connections by server id; list_lazy_init() */
-	struct list idle;	/* the same connections, oldest first */
-	struct timer timer;
-	unsigned n_idle, max; /* beyond `max`, the oldest is closed */
-	/* Idle connections whose endpoint has follows_host. */
-	struct list by_name[POOL_NAME_BUCKETS]; /* HTTP/1, instead of by_server; list_lazy_init() */
-	struct list named_http2;		/* oldest first */
+	/* Idle HTTP/1 connections. Each is in one of the lists by age, which have the oldest first. */
+	struct list *lists; /* by http_pool_list_index(); list_lazy_init() */
+	struct list recent; /* by age: those that will go to the shared pool */
+	struct list kept;   /* by age: those that stay with this worker */
+	struct timer expiry, handover;
+	unsigned n_idle;
+	/* The limit for those and the worker's shared ones together. Beyond it, the oldest is closed. */
+	unsigned max;
+	struct shared_pool *shared; /* NULL: there is only one worker */
+	struct watch shared_input;  /* used by the first worker */
+	/* Idle HTTP/2 connections whose endpoint has follows_host, oldest first. */
+	struct list named_http2;
 	unsigned n_named_http2;
 };
 
@@ -102,10 +107,10 @@ static inline struct span proxy_unsent(const struct http_exchange *x)
 	return span_of(held.p + x->proxy->sent, held.n - x->proxy->sent);
 }
 
-/* Returns NULL if out of memory. */
-struct http_proxy *http_proxy_new(struct dispatcher *dispatcher);
+/* Borrows `shared`, which may be NULL. Returns NULL if out of memory. */
+struct http_proxy *http_proxy_new(struct dispatcher *dispatcher, struct shared_pool *shared);
 
-/* Closes the pooled connections. All exchanges must have ended. Accepts NULL. */
+/* Closes the pooled connections, including all shared ones. All exchanges must have ended. Accepts NULL. */
 void http_proxy_free(struct http_proxy *proxy);
 
 #endif

@@ -4,8 +4,8 @@
 #include "data/proxy/context.h"
 #include "data/proxy/http2_upstream.h"
 #include "data/proxy/restart/accept.h"
+#include "data/proxy/shared_pool.h"
 #include "http/keep_alive.h"
-#include "runtime/forwarding/table.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -15,6 +15,9 @@ enum {
 	IDLE_MS = 30000, /* servers commonly close connections that are idle for longer */
 	IDLE_MAX = 4096, /* idle connections per worker */
 	IDLE_SHARE = 16, /* idle connections use at most 1/16 of the descriptors */
+	/* A busy worker needs a connection again within this time, and so never takes the shared pool's
+	 * lock. The timer adds up to 20 ms. */
+	HANDOVER_MS = 5,
 	KEEP_ALIVE_MARGIN_MS = 1000,
 	SURE_IDLE_MS = 1500, /* Gunicorn closes after 2 s, and does not announce it */
 	QUIET_MS = OUTLIER_LATE_MS / 2,
@@ -22,6 +25,8 @@ enum {
 
 static void unlink_idle(struct http_upstream *u)
 {
+	if (!list_is_empty(&u->by_age))
+		u->proxy->pool.n_idle--;
 	list_del(&u->of_server);
 	list_del(&u->by_age);
 	if (u->owner && u->owner->own == u)
@@ -41,8 +46,6 @@ static void close_with(struct http_upstream *u, void (*close)(struct link *l, st
 	}
 	if (u->accept_wait)
 		accept_wait_end(u);
-	if (!list_is_empty(&u->by_age))
-		u->proxy->pool.n_idle--;
 	unlink_idle(u);
 	if (u->connected && u->backend != UINT16_MAX)
 		link_account(&u->link, loop, &loop->counters->backends[u->backend].transport);
@@ -61,14 +64,34 @@ void http_pool_reset(struct http_upstream *u)
 	close_with(u, link_reset);
 }
 
-void http_pool_drop(struct http_proxy *proxy, uint32_t server)
+/* Closes a connection that this worker has taken from the shared pool. */
+static void close_shared(struct http_proxy *proxy, struct http_upstream *u)
 {
-	list_for_each_safe (it, &proxy->pool.idle) {
+	u->proxy = proxy;
+	http_pool_close(u);
+}
+
+static void drop_listed(struct list *by_age, uint32_t server)
+{
+	list_for_each_safe (it, by_age) {
 		struct http_upstream *u = container_of(it, struct http_upstream, by_age);
 
 		if (server == UINT32_MAX || u->server_id == server)
 			http_pool_close(u);
 	}
+}
+
+void http_pool_drop(struct http_proxy *proxy, uint32_t server)
+{
+	struct list taken;
+
+	drop_listed(&proxy->pool.recent, server);
+	drop_listed(&proxy->pool.kept, server);
+	list_init(&taken);
+	if (proxy->pool.shared)
+		shared_pool_take_all(proxy->pool.shared, server, &taken);
+	list_for_each_safe (it, &taken)
+		close_shared(proxy, container_of(it, struct http_upstream, of_server));
 }
 
 void http_pool_drop_client(struct http_conn *c)
@@ -117,33 +140,64 @@ static inline struct list *idle_list(struct http_proxy *proxy, uint32_t server,
 {
 	if (x->proxy->reuse == REUSE_CLIENT)
 		return &x->conn->idle_upstreams;
-	if (to->follows_host)
-		return list_lazy_init(
-			&proxy->pool.by_name[(to->tls_identity + server) % POOL_NAME_BUCKETS]);
-	return list_lazy_init(&proxy->pool.by_server[server]);
+	return list_lazy_init(&proxy->pool.lists[http_pool_list_index(server, to)]);
 }
 
+/* Returns the oldest connection that the worker has not shared, or NULL. */
 static struct http_upstream *oldest(struct http_pool *p)
 {
-	return list_is_empty(&p->idle) ? NULL
-				       : container_of(p->idle.next, struct http_upstream, by_age);
+	struct http_upstream *kept = http_pool_oldest(&p->kept);
+	struct http_upstream *recent = http_pool_oldest(&p->recent);
+
+	return !kept || (recent && recent->idle_since.us < kept->idle_since.us) ? recent : kept;
 }
 
-static void on_old(struct timer *t)
+/* Closes the worker's oldest connection, shared or not, if that became idle by the given time. Returns whether
+ * it did. */
+static bool close_oldest(struct http_proxy *proxy, struct mono by)
 {
-	struct http_proxy *proxy = container_of(t, struct http_proxy, pool.timer);
-	struct mono now = loop_now(proxy->loop);
-	struct http_upstream *u;
+	struct http_pool *p = &proxy->pool;
+	struct http_upstream *own = oldest(p), *u = NULL;
 
-	while ((u = oldest(&proxy->pool)) != NULL) {
-		struct mono due = mono_add_ms(u->idle_since, IDLE_MS);
-
-		if (!mono_reached(now, due)) {
-			loop_set_timer(proxy->loop, &proxy->pool.timer, due);
-			return;
-		}
+	if (p->shared)
+		u = shared_pool_take_oldest(
+			p->shared, proxy->loop->index, own ? mono_min(by, own->idle_since) : by);
+	if (!u && own && mono_reached(by, own->idle_since))
+		u = own;
+	if (u)
 		http_pool_close(u);
-	}
+	return u != NULL;
+}
+
+static inline void make_room(struct http_proxy *proxy)
+{
+	const struct http_pool *p = &proxy->pool;
+
+	if (p->n_idle + (p->shared ? shared_pool_count(p->shared, proxy->loop->index) : 0) >=
+		p->max)
+		close_oldest(proxy, MONO_NEVER);
+}
+
+static void schedule_expiry(struct http_proxy *proxy)
+{
+	struct http_pool *p = &proxy->pool;
+	const struct http_upstream *own = oldest(p);
+	struct mono since = own ? own->idle_since : MONO_NEVER;
+
+	if (p->shared)
+		since = mono_min(since, shared_pool_oldest_since(p->shared, proxy->loop->index));
+	if (since.us != MONO_NEVER.us)
+		loop_set_timer(proxy->loop, &p->expiry, mono_add_ms(since, IDLE_MS));
+}
+
+static void on_expiry(struct timer *t)
+{
+	struct http_proxy *proxy = container_of(t, struct http_proxy, pool.expiry);
+	struct mono by = {loop_now(proxy->loop).us - IDLE_MS * 1000};
+
+	while (close_oldest(proxy, by))
+		continue;
+	schedule_expiry(proxy);
 }
 
 /* Handles a socket event. Any input closes an idle connection, except TLS messages such as session
@@ -159,6 +213,83 @@ static void on_server(struct watch *watch, unsigned edges)
 		 !(u->link.tls && link_is_idle(&u->link)))
 		http_pool_close(u);
 }
+
+/* --- sharing with other workers --- */
+
+static void share(struct http_upstream *u)
+{
+	struct http_proxy *proxy = u->proxy;
+
+	if (u->accept_wait) /* left over if the first send took the whole request */
+		accept_wait_end(u);
+	unlink_idle(u);
+	link_unwatch(&u->link, proxy->loop->poller);
+	if (!shared_pool_put(proxy->pool.shared, u))
+		http_pool_close(u);
+}
+
+static void on_handover(struct timer *t)
+{
+	struct http_proxy *proxy = container_of(t, struct http_proxy, pool.handover);
+	struct http_upstream *u;
+
+	while ((u = http_pool_oldest(&proxy->pool.recent)) != NULL) {
+		struct mono due = mono_add_ms(u->idle_since, HANDOVER_MS);
+
+		if (!mono_reached(loop_now(proxy->loop), due))
+			return loop_set_timer(proxy->loop, t, due);
+		share(u);
+	}
+}
+
+/* Moves a connection from the shared pool to this worker. Returns false if it must be closed. The socket is
+ * always tested, because the worker that watches the pool may not have seen a close or stray bytes yet. */
+static bool adopt(struct http_proxy *proxy, struct http_upstream *u)
+{
+	u->proxy = proxy;
+	u->link.watch.cb = on_server;
+	u->link.readable = false;
+	return !is_expired(u) && (!u->link.tls || tls_connect_move(u->link.tls, proxy->loop)) &&
+	       link_is_idle(&u->link);
+}
+
+/* Works like on_server(), for the shared connections of all workers. */
+static void on_shared_input(struct watch *watch, unsigned edges)
+{
+	struct http_proxy *proxy = container_of(watch, struct http_proxy, pool.shared_input);
+	struct list taken;
+
+	(void)edges;
+	list_init(&taken);
+	shared_pool_take_readable(proxy->pool.shared, &taken);
+	list_for_each_safe (it, &taken) {
+		struct http_upstream *u = container_of(it, struct http_upstream, of_server);
+
+		if (!u->link.tls || proxy->loop->draining || !adopt(proxy, u)) {
+			close_shared(proxy, u);
+			continue;
+		}
+		make_room(proxy);
+		share(u);
+		schedule_expiry(proxy);
+	}
+}
+
+/* Returns an open connection from the shared pool, which is in no list, or NULL. */
+static struct http_upstream *take_shared(
+	struct http_proxy *proxy, uint32_t server, const struct endpoint *to)
+{
+	struct http_upstream *u;
+
+	while ((u = shared_pool_take(proxy->pool.shared, server, to)) != NULL) {
+		if (adopt(proxy, u) && link_watch(&u->link, proxy->loop->poller, false))
+			return u;
+		http_pool_close(u);
+	}
+	return NULL;
+}
+
+/* --- keeping and taking --- */
 
 /* Tests that the connection is open and has no data after the response. Such data would be taken for
  * the next client's response, and a read that stops exactly at the end of the body does not see it. */
@@ -176,6 +307,19 @@ static void reserve_for_refused(struct http_upstream *u, struct http_conn *c, st
 	c->refused = u;
 	u->refused_client = c;
 	list_add_tail(all->next, &u->of_server);
+}
+
+static void add_by_age(struct http_upstream *u, bool may_share)
+{
+	struct http_pool *p = &u->proxy->pool;
+	struct loop *loop = u->proxy->loop;
+
+	list_add_tail(may_share ? &p->recent : &p->kept, &u->by_age);
+	p->n_idle++;
+	if (may_share && !timer_is_set(&p->handover))
+		loop_set_timer(loop, &p->handover, mono_add_ms(u->idle_since, HANDOVER_MS));
+	if (!timer_is_set(&p->expiry))
+		loop_set_timer(loop, &p->expiry, mono_add_ms(u->idle_since, IDLE_MS));
 }
 
 void http_pool_keep(struct http_upstream *u)
@@ -200,8 +344,7 @@ void http_pool_keep(struct http_upstream *u)
 		return;
 	}
 	u->link.readable = false;
-	if (proxy->pool.n_idle == proxy->pool.max)
-		http_pool_close(oldest(&proxy->pool));
+	make_room(proxy);
 	u->idle_since = loop_now(proxy->loop);
 	if (u->owner)
 		u->owner->own = u;
@@ -209,37 +352,27 @@ void http_pool_keep(struct http_upstream *u)
 		reserve_for_refused(u, x->conn, idle_list(proxy, u->server_id, &u->to, x));
 	else
 		list_add_tail(idle_list(proxy, u->server_id, &u->to, x), &u->of_server);
-	list_add_tail(&proxy->pool.idle, &u->by_age);
-	proxy->pool.n_idle++;
-	if (!timer_is_set(&proxy->pool.timer))
-		loop_set_timer(
-			proxy->loop, &proxy->pool.timer, mono_add_ms(u->idle_since, IDLE_MS));
+	add_by_age(u, proxy->pool.shared && !u->owner && !u->may_hold_body &&
+			      x->proxy->reuse != REUSE_CLIENT);
 }
 
-static bool leads_to(const struct http_upstream *u, uint32_t server, const struct endpoint *to)
-{
-	return u->server_id == server &&
-	       (u->to.tls_identity == to->tls_identity || !to->follows_host);
-}
-
+/* Returns the best idle connection for the request, or NULL. The caller must use it or close it. */
 static struct http_upstream *last_used(struct http_proxy *proxy, uint32_t server,
 	const struct endpoint *to, const struct http_exchange *x)
 {
-	struct list *all = idle_list(proxy, server, to, x);
+	struct http_upstream *u, *shared;
 
 	if (x->conn->own && x->conn->own->server_id == server)
 		return x->conn->own;
 	if (x->proxy->binds_upstream)
 		return NULL;
-	if (x->conn->refused && leads_to(x->conn->refused, server, to))
+	if (x->conn->refused && http_upstream_leads_to(x->conn->refused, server, to))
 		return x->conn->refused;
-	for (struct list *it = all->prev; it != all; it = it->prev) {
-		struct http_upstream *u = container_of(it, struct http_upstream, of_server);
-
-		if (leads_to(u, server, to))
-			return u;
-	}
-	return NULL;
+	u = http_pool_newest(idle_list(proxy, server, to, x), server, to);
+	if ((u && !u->refused_client) || !proxy->pool.shared || x->proxy->reuse == REUSE_CLIENT)
+		return u;
+	shared = take_shared(proxy, server, to);
+	return shared ? shared : u;
 }
 
 static _Atomic uint64_t *late_us(const struct http_proxy *proxy, uint32_t server)
@@ -295,7 +428,6 @@ struct http_upstream *http_pool_take(struct http_proxy *proxy, uint32_t server,
 			return NULL;
 		}
 		unlink_idle(u);
-		proxy->pool.n_idle--;
 		u->exchange = x;
 		return u;
 	}
@@ -343,7 +475,18 @@ static unsigned idle_max(const struct loop *loop)
 	return max < IDLE_MAX ? (unsigned)max : IDLE_MAX;
 }
 
-struct http_proxy *http_proxy_new(struct dispatcher *dispatcher)
+/* One worker is enough to notice that a server has closed a shared connection. */
+static bool watch_shared(struct http_proxy *proxy)
+{
+	struct http_pool *p = &proxy->pool;
+
+	if (!p->shared || proxy->loop->index != 0)
+		return true;
+	p->shared_input.fd = shared_pool_fd(p->shared);
+	return poller_watch(proxy->loop->poller, &p->shared_input, false);
+}
+
+struct http_proxy *http_proxy_new(struct dispatcher *dispatcher, struct shared_pool *shared)
 {
 	struct http_proxy *proxy = calloc(1, sizeof(*proxy));
 
@@ -352,12 +495,15 @@ struct http_proxy *http_proxy_new(struct dispatcher *dispatcher)
 	proxy->loop = dispatcher->loop;
 	proxy->dispatcher = dispatcher;
 	proxy->pool.max = idle_max(proxy->loop);
-	/* The ids after the last server's stand for the cluster's members. */
-	proxy->pool.by_server = calloc(
-		proxy->loop->counters->max_servers + FORWARDING_NODES_MAX, sizeof(struct list));
-	list_init(&proxy->pool.idle);
-	timer_init(&proxy->pool.timer, on_old);
-	if (proxy->pool.by_server && http2_upstreams_init(proxy))
+	proxy->pool.shared = shared;
+	proxy->pool.shared_input = (struct watch){.cb = on_shared_input, .fd = -1};
+	proxy->pool.lists =
+		calloc(http_pool_n_lists(proxy->loop->counters->max_servers), sizeof(struct list));
+	list_init(&proxy->pool.recent);
+	list_init(&proxy->pool.kept);
+	timer_init(&proxy->pool.expiry, on_expiry);
+	timer_init(&proxy->pool.handover, on_handover);
+	if (proxy->pool.lists && http2_upstreams_init(proxy) && watch_shared(proxy))
 		return proxy;
 	http_proxy_free(proxy);
 	return NULL;
@@ -370,7 +516,9 @@ void http_proxy_free(struct http_proxy *proxy)
 	http_pool_drop(proxy, UINT32_MAX);
 	http2_upstreams_release(proxy);
 	accept_poll_free(proxy);
-	loop_stop_timer(proxy->loop, &proxy->pool.timer);
-	free(proxy->pool.by_server);
+	poller_remove(proxy->loop->poller, &proxy->pool.shared_input);
+	loop_stop_timer(proxy->loop, &proxy->pool.expiry);
+	loop_stop_timer(proxy->loop, &proxy->pool.handover);
+	free(proxy->pool.lists);
 	free(proxy);
 }

@@ -1,15 +1,17 @@
-/* HTTP/1.1 connections to servers, and the worker's pool of idle ones. */
+/* HTTP/1.1 connections to servers, and the worker's pool of idle ones. With several workers, a connection that
+ * any client may use moves on to shared_pool.h after a few milliseconds. */
 #ifndef DATA_PROXY_POOL_H
 #define DATA_PROXY_POOL_H
 
 #include "data/http/wire/buffer.h"
 #include "data/io/link.h"
 #include "data/proxy/context.h"
+#include "runtime/forwarding/table.h"
 
 /* The server side of an exchange: a connection or an HTTP/2 stream. */
 struct http_upstream {
 	struct list of_server; /* while idle without an owner: in idle_list(), newest last */
-	struct list by_age;    /* while idle: in pool->idle, longest idle first */
+	struct list by_age; /* while idle: in pool->recent or pool->kept, or in the shared pool */
 	struct http_proxy *proxy;
 	struct link link;
 	struct http_exchange *exchange;	  /* NULL: idle */
@@ -33,6 +35,47 @@ struct http_upstream {
 	bool may_hold_body;
 };
 
+/* Idle connections are listed by server id, or with follows_host by a hash of the name. */
+enum { POOL_NAME_BUCKETS = 251 };
+
+/* The ids after the last server's stand for the cluster's members. */
+static inline size_t http_pool_n_lists(uint32_t max_servers)
+{
+	return POOL_NAME_BUCKETS + (size_t)max_servers + FORWARDING_NODES_MAX;
+}
+
+static inline size_t http_pool_list_index(uint32_t server, const struct endpoint *to)
+{
+	return to->follows_host ? (to->tls_identity + server) % POOL_NAME_BUCKETS
+				: POOL_NAME_BUCKETS + (size_t)server;
+}
+
+static inline bool http_upstream_leads_to(
+	const struct http_upstream *u, uint32_t server, const struct endpoint *to)
+{
+	return u->server_id == server &&
+	       (u->to.tls_identity == to->tls_identity || !to->follows_host);
+}
+
+/* Returns the last connection in a list of `of_server` that leads to the server, or NULL. */
+static inline struct http_upstream *http_pool_newest(
+	struct list *all, uint32_t server, const struct endpoint *to)
+{
+	for (struct list *it = all->prev; it != all; it = it->prev) {
+		struct http_upstream *u = container_of(it, struct http_upstream, of_server);
+
+		if (http_upstream_leads_to(u, server, to))
+			return u;
+	}
+	return NULL;
+}
+
+/* Returns the first connection in a list of `by_age`, or NULL. */
+static inline struct http_upstream *http_pool_oldest(struct list *all)
+{
+	return list_is_empty(all) ? NULL : container_of(all->next, struct http_upstream, by_age);
+}
+
 /* Gives the exchange an idle connection, or returns NULL. With `sure`, takes only one that is
  * still open and unlikely to be closing. */
 struct http_upstream *http_pool_take(struct http_proxy *proxy, uint32_t server,
@@ -55,7 +98,8 @@ void http_pool_keep(struct http_upstream *u);
 void http_pool_close(struct http_upstream *u);
 void http_pool_reset(struct http_upstream *u);
 
-/* Closes the idle connections to one server, or to all with UINT32_MAX. */
+/* Closes the idle connections to one server, or to all with UINT32_MAX. That includes the shared
+ * ones of every worker. */
 void http_pool_drop(struct http_proxy *proxy, uint32_t server);
 
 /* Closes the connections reserved for a client that is leaving. */

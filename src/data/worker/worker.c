@@ -114,16 +114,16 @@ static unsigned pipes_max(const struct config *config)
 	return max < PIPES_MAX ? (unsigned)max : PIPES_MAX;
 }
 
-static bool init_http(struct worker *w, struct verifier *verifier)
+static bool init_http(struct worker *w, const struct worker_setup *setup)
 {
 	const struct middleware_deps deps = {
 		.loop = &w->loop,
 		.copies = w->copies,
 		.mailbox = w->mailbox,
-		.verifier = verifier,
+		.verifier = setup->verifier,
 	};
 
-	w->proxy = http_proxy_new(&w->dispatcher);
+	w->proxy = http_proxy_new(&w->dispatcher, setup->shared_pool);
 	w->middleware = middleware_set_new(&deps);
 	if (w->proxy && w->middleware)
 		w->http = frontend_new(&w->loop, w->proxy, middleware_set_shared(w->middleware));
@@ -161,7 +161,7 @@ static bool init(struct worker *w, const struct worker_setup *setup)
 	connector_init(&w->connector, &w->loop, pipes_max(w->loop.config));
 	return open_mailbox(w) && dispatcher_init(&w->dispatcher, &w->connector) &&
 	       streams_init(&w->streams, &w->dispatcher, pipes_max(w->loop.config)) &&
-	       init_http(w, setup->verifier) && listeners_init(w);
+	       init_http(w, setup) && listeners_init(w);
 }
 
 static void clear_caches(struct loop *loop)

@@ -14,11 +14,12 @@ struct worker_setup {
 	unsigned index;		/* worker number, and its reader number in `snapshots` */
 	struct qsbr *snapshots; /* must already hold a snapshot */
 	struct load *load;
-	struct copies *copies;	   /* of compressed bodies; may be NULL */
-	struct counters *counters; /* of this worker */
-	struct ring *access;	   /* NULL: no access log */
-	struct mailbox *control;   /* receives worker events */
-	struct verifier *verifier; /* checks passwords */
+	struct copies *copies;		 /* of compressed bodies; may be NULL */
+	struct counters *counters;	 /* of this worker */
+	struct ring *access;		 /* NULL: no access log */
+	struct mailbox *control;	 /* receives worker events */
+	struct verifier *verifier;	 /* checks passwords */
+	struct shared_pool *shared_pool; /* idle connections to servers; NULL: none are shared */
 };
 
 struct worker;

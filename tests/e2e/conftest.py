@@ -15,11 +15,14 @@ from harness import actors, attempts, cpu_times, denials, durations, lab, schedu
 sys.dont_write_bytecode = False
 pytest.register_assert_rewrite("harness.labs")
 
+MANY_WORKERS = 16
+
 
 def pytest_addoption(parser):
     parser.addoption("--tap-fd", type=int, help="also write TAP to this file descriptor")
     parser.addoption("--long", action="store_true", help="run the tests marked long too")
     parser.addoption("--deployment", action="store_true", help="run the tests in deployment/ instead of the others")
+    parser.addoption("--workers", type=int, help="give aegislb this many workers wherever lab.workers() is used")
     parser.addoption("--record-durations", action="store_true", help="update harness/durations.txt")
     parser.addoption("--cpu-times", metavar="FILE", help="write the test functions to FILE, ranked by CPU time")
 
@@ -33,8 +36,10 @@ def pytest_ignore_collect(collection_path, config):
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: takes more than some seconds; runs with --long only")
     config.addinivalue_line("markers", "exclusive: runs while no other test does")
+    config.addinivalue_line("markers", f"many_workers: runs a second time with {MANY_WORKERS} workers")
     config.addinivalue_line("markers", "real_root: skipped in a user namespace that has only one user")
     config.addinivalue_line("markers", "sandbox_denials: a daemon may log that its sandbox has denied a call")
+    lab.forced_workers = config.getoption("--workers")
     config.pluginmanager.register(attempts)
     config.pluginmanager.register(denials)
     if config.getoption("--cpu-times"):
@@ -56,6 +61,11 @@ def pytest_collection():
     yield
     gc.freeze()
     gc.enable()
+
+
+def pytest_generate_tests(metafunc):
+    if metafunc.definition.get_closest_marker("many_workers"):
+        metafunc.parametrize("forced_workers", [None, MANY_WORKERS], ids=["usual", "many_workers"], indirect=True)
 
 
 def pytest_make_parametrize_id(val, argname):
@@ -121,6 +131,14 @@ def offline(request):
     """Keeps daemons on loopback away from this machine's nameservers. The deployment test has its own network."""
     if not request.config.getoption("--deployment"):
         request.getfixturevalue("network")
+
+
+@pytest.fixture(autouse=True)
+def forced_workers(request):
+    before = lab.forced_workers
+    lab.forced_workers = getattr(request, "param", None) or before
+    yield
+    lab.forced_workers = before
 
 
 @pytest.fixture(scope="session")

@@ -10,7 +10,7 @@ import subprocess
 import threading
 from string import Template
 
-from harness.lab import BALANCER, SLOW, Process, inside, wait_until
+from harness.lab import BALANCER, SLOW, Process, inside, wait_until, workers
 from harness.wire import read_all
 
 AEGISLB = os.environ.get("AEGISLB", "aegislb")
@@ -138,7 +138,8 @@ class Balancer(Process):
             assert self.running(), f"aegislb ended with {self.popen.returncode}:\n{self.log()}"
 
     def write_conf(self, folder, **changes):
-        self.conf.write_text(CONF.substitute({**DEFAULTS, "access": f"{folder}/access.log"}, dir=folder, **changes))
+        defaults = {**DEFAULTS, "access": f"{folder}/access.log", "workers": workers(DEFAULTS["workers"])}
+        self.conf.write_text(CONF.substitute(defaults, dir=folder, **changes))
 
     def ask(self, command):
         """The answer of the status socket."""

@@ -25,6 +25,14 @@ DIE_WITH_PARENT = ("setpriv", "--pdeathsig", "KILL")
 libc = ctypes.CDLL(None, use_errno=True)
 
 
+forced_workers = None  # set by the marker `many_workers` and the option --workers
+
+
+def workers(usual):
+    """Returns the value for a configuration's `workers`."""
+    return forced_workers or usual
+
+
 def die_with_parent():
     libc.prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG
 

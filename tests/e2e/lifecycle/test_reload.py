@@ -14,7 +14,7 @@ import time
 
 import pytest
 
-from harness.lab import free_port, wait_until
+from harness.lab import free_port, wait_until, workers
 from harness.labs.reload_lab import NAME, Node
 from harness.labs.upgrade_lab import upgraded  # noqa: F401, a fixture
 from harness.labs.upgrade_lab import Load as Clients
@@ -92,7 +92,7 @@ def test_reloads_under_load_refuse_and_reset_nobody(node):
 
 
 HTTP = """
-node = "n"; workers = 2; state_dir = "{folder}/state";
+node = "n"; workers = {workers}; state_dir = "{folder}/state";
 status = {{ socket = "{folder}/socket"; http = {{ bind = ["127.0.0.1:{status}"]; }}; }};
 log = {{ access = "{folder}/access.log"; }};
 listeners = ( {{ name = "web"; mode = "http"; bind = ["127.0.0.1:{port}"]; routes = (
@@ -125,7 +125,8 @@ def web(tmp_path):
     pages = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page)
     pages.daemon_threads = True
     threading.Thread(target=pages.serve_forever, daemon=True).start()
-    values = dict(folder=tmp_path, port=free_port(), status=free_port(), server=pages.server_address[1], first="")
+    values = dict(folder=tmp_path, port=free_port(), status=free_port(), server=pages.server_address[1], first="",
+                  workers=workers(2))
 
     n = Node.__new__(Node)
     n.folder, n.port, n.conf, n.servers = tmp_path, values["port"], tmp_path / "test.conf", []

@@ -233,7 +233,7 @@ def loopback_namespace():
 
 class Daemon(actors.Balancer):
     def write_conf(self, folder, text):
-        self.conf.write_text(f"""node = "lb"; workers = 1; state_dir = "{folder}/state";
+        self.conf.write_text(f"""node = "lb"; workers = {lab.workers(1)}; state_dir = "{folder}/state";
             log = {{ target = "stderr"; access = "{folder}/access.log"; }}; limits = {{ graceful_stop = "1s"; }};
             status = {{ socket = "{self.socket}"; }}; {text}""")
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from harness import actors
-from harness.lab import BALANCER, SLOW
+from harness.lab import BALANCER, SLOW, workers
 from harness.peers.threaded_server import ThreadedServer
 
 APP, AUTH, AUTH_TLS = 9000, 9091, 9092
@@ -100,7 +100,8 @@ class LoopbackServer(ThreadedServer):
 
 class Balancer(actors.Balancer):
     def write_conf(self, folder: Path, text: str) -> None:
-        self.conf.write_text(f"""workers = 1; state_dir = "{folder}/state"; status = {{ socket = "{self.socket}"; }};
+        self.conf.write_text(f"""workers = {workers(1)}; state_dir = "{folder}/state";
+            status = {{ socket = "{self.socket}"; }};
             log = {{ access = "{folder}/access.log"; format = "json"; }}; limits = {{ graceful_stop = "5s"; }};
             dns = {{ nameservers = ["127.0.0.1:5353"]; }};
             {text}""")

@@ -6,7 +6,7 @@ import subprocess
 import threading
 
 from harness.actors import AEGISCTL, AEGISLB
-from harness.lab import await_log_threads, free_port, wait_until
+from harness.lab import await_log_threads, free_port, wait_until, workers
 from harness.wire import client_hello
 
 NAME = "aegisagent.ai"
@@ -81,7 +81,7 @@ class Node:
             f'{{ name = "s{i}"; address = "127.0.0.1:{self.servers[i].port}"; weight = {weight}; }}' for i in servers
         )
         self.conf.write_text(
-            f'node = "{node}"; workers = 2; state_dir = "{self.folder}/state";\n'
+            f'node = "{node}"; workers = {workers(2)}; state_dir = "{self.folder}/state";\n'
             f'status = {{ socket = "{self.folder}/socket"; }};\n'
             f"listeners = ( {listed} );\n"
             f'backends = ( {{ name = "aegis"; on_removed = "{on_removed}"; health = {{ type = "none"; }}; '

@@ -55,6 +55,21 @@ const char *escape_copy(char *to, size_t size, const char *text)
 	return text;
 }
 
+/* Counts the leading bytes from ' ' to '~', eight at a time, so it may stop up to seven too early. */
+static size_t printable_words(struct span s)
+{
+	const uint64_t ones = 0x0101010101010101;
+	size_t n = 0;
+
+	for (uint64_t word; s.n - n >= sizeof(word); n += sizeof(word)) {
+		memcpy(&word, s.p + n, sizeof(word));
+		/* Any other byte gets its top bit set by one of the two operations. */
+		if (((word - ' ' * ones) | (word + ones)) & 0x80 * ones)
+			break;
+	}
+	return n;
+}
+
 void escape_lines(struct span text, void (*write)(void *arg, struct span piece), void *arg)
 {
 	size_t written = 0;
@@ -63,7 +78,9 @@ void escape_lines(struct span text, void (*write)(void *arg, struct span piece),
 	for (size_t i = 0, n; i < text.n; i += n) {
 		struct span rest = span_of(text.p + i, text.n - i);
 
-		n = rest.p[0] == '\n' || rest.p[0] == '\t' ? 1 : escape_safe_length(rest);
+		n = printable_words(rest);
+		if (n == 0)
+			n = rest.p[0] == '\n' || rest.p[0] == '\t' ? 1 : escape_safe_length(rest);
 		if (n > 0)
 			continue;
 		n = utf8_length(rest);

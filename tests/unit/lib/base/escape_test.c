@@ -1,6 +1,7 @@
 #include "base/escape.h"
 
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 static const char *copy(const char *text, size_t size)
 {
@@ -49,4 +50,19 @@ Test(escape, escaping_keeps_line_layout_and_valid_json)
 
 	escape_lines(span_str("a\tb\n\"\xc2\x9b\xe2\x80\x8fé\"\r\x9b."), append, out);
 	cr_expect_str_eq(out, "a\tb\n\"\\u009b\\u200fé\"\\x0d\\x9b.");
+}
+
+Test(escape, every_byte_is_checked_at_every_position_of_a_long_line)
+{
+	for (unsigned byte = 0; byte < 256; byte++)
+		for (int at = 0; at < 24; at++) {
+			char text[] = "~ ~ ~ ~ ~~~~~~~~        ", out[64] = "", expected[64];
+			bool is_safe = (byte >= ' ' && byte <= '~') || byte == '\n' || byte == '\t';
+
+			text[at] = (char)byte;
+			snprintf(expected, sizeof(expected), "%.*s\\x%02x%s", at, text, byte,
+				text + at + 1);
+			escape_lines(span_of(text, sizeof(text) - 1), append, out);
+			cr_assert_str_eq(out, is_safe ? text : expected);
+		}
 }

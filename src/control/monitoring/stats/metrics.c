@@ -7,7 +7,7 @@
 #include "runtime/forwarding/cover.h"
 
 #include <stddef.h>
-#include <stdio.h>
+#include <string.h>
 
 /* --- how connections and requests end --- */
 
@@ -215,19 +215,22 @@ static void write_statuses(struct metrics_writer *w, const struct sweep *m, cons
 	uint64_t counts[COUNTERS_CODES], sum = 0;
 	struct textbuf_label labels[3] = {label("backend", b->conf->name)};
 	size_t n_labels = s ? 3 : 2;
-	char code[16];
+	char code[TEXTBUF_U64_MAX + sizeof("xx")];
 
 	if (s)
 		labels[1] = label("server", s->name);
 	for (unsigned i = 0; i < n; i++)
 		sum += counts[i] = status_count(w, m, b, s, i);
 	for (unsigned i = 0; i < n && sum > 0; i++) {
+		char *end;
+
 		if (m->exact_codes && counts[i] == 0)
 			continue;
+		end = textbuf_put_u64(code, m->exact_codes ? counters_codes[i] : i + 1);
 		if (m->exact_codes)
-			snprintf(code, sizeof(code), "%u", counters_codes[i]);
+			*end = '\0';
 		else
-			snprintf(code, sizeof(code), "%uxx", i + 1);
+			memcpy(end, "xx", sizeof("xx"));
 		labels[n_labels - 1] = label("code", code);
 		textbuf_sample_u64(w->out, &m->family, labels, n_labels, counts[i]);
 	}

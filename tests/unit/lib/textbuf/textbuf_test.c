@@ -200,6 +200,25 @@ Test(textbuf, numbers_are_short_and_read_back_the_same)
 		  "aegislb_seconds_count 1\n");
 }
 
+Test(textbuf, whole_microseconds_have_an_exponent_only_where_printf_has_one)
+{
+	const double bounds[] = {0.000064, 0.0001, 0.0001005, 16.777216, 999999.999999, 1e6};
+	const uint64_t counts[7] = {0};
+	const struct textbuf_histogram h = {bounds, counts, 6, 100000};
+	struct textbuf e = {0};
+
+	textbuf_sample_histogram(&e, &seconds, NULL, 0, &h);
+	check(&e, "aegislb_seconds_bucket{le=\"6.4e-05\"} 0\n"
+		  "aegislb_seconds_bucket{le=\"0.0001\"} 0\n"
+		  "aegislb_seconds_bucket{le=\"0.0001005\"} 0\n"
+		  "aegislb_seconds_bucket{le=\"16.777216\"} 0\n"
+		  "aegislb_seconds_bucket{le=\"999999.999999\"} 0\n"
+		  "aegislb_seconds_bucket{le=\"1e+06\"} 0\n"
+		  "aegislb_seconds_bucket{le=\"+Inf\"} 0\n"
+		  "aegislb_seconds_sum 100000\n"
+		  "aegislb_seconds_count 0\n");
+}
+
 Test(textbuf, microseconds_become_exact_seconds)
 {
 	const uint64_t values[] = {0, 1, 64, 1000000, 1500000, 1795480536123456};

@@ -169,7 +169,7 @@ void textbuf_log_quoted(struct textbuf *e, struct span s)
 static bool csv_must_quote(struct span s)
 {
 	for (size_t i = 0; i < s.n; i++)
-		if (memchr(",\"\r\n", s.p[i], 4))
+		if (s.p[i] == ',' || s.p[i] == '"' || s.p[i] == '\r' || s.p[i] == '\n')
 			return true;
 	return false;
 }

@@ -161,7 +161,8 @@ static void page_ready(const struct subsystems *deps, struct web_response *a)
 
 static void page_info(const struct subsystems *deps, struct web_response *a)
 {
-	respond_json(a, info_json(deps));
+	a->type = "application/json";
+	info_json(deps, &a->body);
 }
 
 static void page_stat(const struct subsystems *deps, struct web_response *a)

@@ -20,12 +20,14 @@ static bool has_word(const struct command *cmd, unsigned from, const char *word)
 
 static void run_info(struct command *cmd)
 {
-	if (cmd->json || has_word(cmd, 2, "json"))
-		command_json(cmd, info_json(cmd->deps));
-	else if (has_word(cmd, 2, "typed"))
+	if (cmd->json || has_word(cmd, 2, "json")) {
+		info_json(cmd->deps, cmd->out);
+		textbuf_char(cmd->out, '\n');
+	} else if (has_word(cmd, 2, "typed")) {
 		info_typed(cmd->deps, cmd->out);
-	else
+	} else {
 		info_text(cmd->deps, cmd->out);
+	}
 }
 
 /* --- show stat: a row at a time --- */

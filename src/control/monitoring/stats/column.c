@@ -1,8 +1,7 @@
 #include "control/monitoring/stats/column.h"
 
 #include "base/bug.h"
-
-#include <string.h>
+#include "control/core/json.h"
 
 static const char *const type_names[] = {
 	[STAT_STR] = "str",
@@ -11,22 +10,31 @@ static const char *const type_names[] = {
 	[STAT_U64] = "u64",
 };
 
+static void write_number(struct textbuf *out, int64_t n)
+{
+	if (n < 0)
+		textbuf_char(out, '-');
+	textbuf_u64(out, n < 0 ? -(uint64_t)n : (uint64_t)n);
+}
+
 void stat_value_plain(const struct stat_value *v, struct textbuf *out)
 {
 	if (v->kind == STAT_NUMBER)
-		textbuf_fmt(out, "%lld", (long long)v->number);
+		write_number(out, v->number);
 	else if (v->kind == STAT_TEXT)
 		textbuf_str(out, v->text);
 }
 
 void stat_value_csv(const struct stat_value *v, struct textbuf *out)
 {
-	if (v->kind == STAT_NUMBER)
-		textbuf_fmt(out, "%lld,", (long long)v->number);
-	else if (v->kind == STAT_TEXT)
+	if (v->kind == STAT_NUMBER) {
+		write_number(out, v->number);
+		textbuf_char(out, ',');
+	} else if (v->kind == STAT_TEXT) {
 		textbuf_csv_text(out, span_str(v->text));
-	else
+	} else {
 		textbuf_csv_blank(out);
+	}
 }
 
 void stat_value_typed(const struct stat_column *c, const struct stat_value *v, struct textbuf *out)
@@ -77,22 +85,37 @@ static const char *nature_name(char tag)
 	}
 }
 
-bool stat_value_json(
-	unsigned position, const struct stat_column *c, const struct stat_value *v, json_t *item)
+/* Leaves any text that may need escapes to jansson, which is much slower. */
+static void write_json_string(struct textbuf *out, const char *text)
 {
-	json_t *value = v->kind == STAT_TEXT ? json_string(v->text) : json_integer(v->number);
-	json_t *rest;
+	for (const unsigned char *p = (const unsigned char *)text; *p; p++)
+		if (*p < ' ' || *p > '~' || *p == '"' || *p == '\\')
+			return json_write(out, json_escaped(text), JSON_ENCODE_ANY);
+	textbuf_char(out, '"');
+	textbuf_str(out, text);
+	textbuf_char(out, '"');
+}
 
-	BUG_ON(v->kind == STAT_BLANK || strlen(c->tags) != 3);
-	rest = json_pack("{s:{s:i,s:s},s:i,s:{s:s,s:s,s:s},s:{s:s,s:o}}", "field", "pos",
-		(int)position, "name", c->name, "processNum", 1, "tags", "origin",
-		origin_name(c->tags[0]), "nature", nature_name(c->tags[1]), "scope",
-		c->tags[2] == 'P' ? "Process" : "Service", "value", "type", type_names[c->type],
-		"value", value);
-	if (!rest || json_object_update(item, rest) < 0) {
-		json_decref(rest);
-		return false;
-	}
-	json_decref(rest);
-	return true;
+void stat_value_json(unsigned position, const struct stat_column *c, const struct stat_value *v,
+	struct textbuf *out)
+{
+	BUG_ON(v->kind == STAT_BLANK);
+	textbuf_str(out, "\"field\":{\"pos\":");
+	textbuf_u64(out, position);
+	textbuf_str(out, ",\"name\":\"");
+	textbuf_str(out, c->name);
+	textbuf_str(out, "\"},\"processNum\":1,\"tags\":{\"origin\":\"");
+	textbuf_str(out, origin_name(c->tags[0]));
+	textbuf_str(out, "\",\"nature\":\"");
+	textbuf_str(out, nature_name(c->tags[1]));
+	textbuf_str(out, "\",\"scope\":\"");
+	textbuf_str(out, c->tags[2] == 'P' ? "Process" : "Service");
+	textbuf_str(out, "\"},\"value\":{\"type\":\"");
+	textbuf_str(out, type_names[c->type]);
+	textbuf_str(out, "\",\"value\":");
+	if (v->kind == STAT_TEXT)
+		write_json_string(out, v->text);
+	else
+		write_number(out, v->number);
+	textbuf_char(out, '}');
 }

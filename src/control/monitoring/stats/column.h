@@ -4,7 +4,6 @@
 
 #include "textbuf/textbuf.h"
 
-#include <jansson.h>
 #include <stdint.h>
 
 enum stat_type { STAT_STR, STAT_U32, STAT_S32, STAT_U64 };
@@ -42,9 +41,9 @@ void stat_value_csv(const struct stat_value *v, struct textbuf *out);
 /* Writes ":TAGS:TYPE:VALUE". */
 void stat_value_typed(const struct stat_column *c, const struct stat_value *v, struct textbuf *out);
 
-/* Adds field, processNum, tags and value to `item`. The value must not be blank. Returns false
- * if out of memory. */
-bool stat_value_json(
-	unsigned position, const struct stat_column *c, const struct stat_value *v, json_t *item);
+/* Writes the members field, processNum, tags and value of a JSON object, without its braces. The
+ * value must not be blank. */
+void stat_value_json(unsigned position, const struct stat_column *c, const struct stat_value *v,
+	struct textbuf *out);
 
 #endif

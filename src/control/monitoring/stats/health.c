@@ -53,11 +53,11 @@ static json_t *observation_json(
 {
 	char text[CHECK_CAUSE_MAX];
 
-	return json_pack("{s:s,s:s,s:o,s:s,s:s}", "node", v->node, "state",
+	return json_pack("{s:s,s:s,s:o,s:s,s:o}", "node", v->node, "state",
 		own ? health_name(s) : health_state_name(v->fresh ? v->state : HEALTH_UNKNOWN),
 		"checked", json_time(v->checked_wall_us), "status",
 		s->checks_enabled ? check_statuses[v->status].haproxy : "", "last",
-		own ? last_check_text(s, text) : health_observation_text(v, text));
+		json_escaped(own ? last_check_text(s, text) : health_observation_text(v, text)));
 }
 
 static json_t *observations_json(const struct shared_health *h, const struct server *s)

@@ -324,23 +324,18 @@ void info_typed(const struct subsystems *deps, struct textbuf *out)
 	}
 }
 
-json_t *info_json(const struct subsystems *deps)
+void info_json(const struct subsystems *deps, struct textbuf *out)
 {
-	json_t *array = json_array();
+	const char *before = "[{";
 	struct info i;
 
 	info_fill(deps, &i);
-	for (unsigned key = 0; array && key < INFO_KEYS; key++) {
-		json_t *item = keys[key].name ? json_object() : NULL;
-
+	for (unsigned key = 0; key < INFO_KEYS; key++) {
 		if (!keys[key].name)
 			continue;
-		if (!item || !stat_value_json(key, &keys[key], &i.values[key], item) ||
-			json_array_append(array, item) < 0) {
-			json_decref(array);
-			array = NULL;
-		}
-		json_decref(item);
+		textbuf_str(out, before);
+		stat_value_json(key, &keys[key], &i.values[key], out);
+		before = "},{";
 	}
-	return array;
+	textbuf_str(out, "}]");
 }

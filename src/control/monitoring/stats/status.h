@@ -1,5 +1,5 @@
-/* Status output shared by the status socket and the HTTP API (doc/runtime-api.md). The JSON
- * functions return a new reference, or NULL if out of memory. */
+/* Status output shared by the status socket and the HTTP API (doc/runtime-api.md). A returned
+ * json_t is a new reference, or NULL if out of memory. */
 #ifndef CONTROL_MONITORING_STATS_STATUS_H
 #define CONTROL_MONITORING_STATS_STATUS_H
 
@@ -14,7 +14,7 @@
 /* Format `show info` as HAProxy 2.6 does. */
 void info_text(const struct subsystems *deps, struct textbuf *out);
 void info_typed(const struct subsystems *deps, struct textbuf *out);
-json_t *info_json(const struct subsystems *deps);
+void info_json(const struct subsystems *deps, struct textbuf *out);
 
 /* Describes the server's last check. Returns `buf` or a static string. */
 const char *last_check_text(const struct server *s, char buf[CHECK_CAUSE_MAX]);

@@ -1,8 +1,7 @@
 /* Output formats of `show stat`. */
-#include "control/core/json.h"
 #include "control/monitoring/stats/table.h"
 
-#include <jansson.h>
+#include <stdio.h>
 
 /* HAProxy puts a "-" cell before the module columns, also in the header. */
 static void module_mark(struct textbuf *out)
@@ -60,28 +59,29 @@ static void stat_row_typed(const struct stat_row *row, struct textbuf *out)
 	textbuf_char(out, '\n');
 }
 
-static json_t *row_json(const struct stat_row *row)
+static void stat_row_json(const struct stat_row *row, struct textbuf *out)
 {
 	static const char *const objects[] = {
 		[STAT_FRONTEND] = "Frontend", [STAT_BACKEND] = "Backend", [STAT_SERVER] = "Server"};
-	json_t *array = json_array();
+	char start[80]; /* the members that all fields of the row share */
+	bool any = false;
 
-	for (unsigned i = 0; array && i < STAT_COLUMNS; i++) {
+	snprintf(start, sizeof(start), "{\"objType\":\"%s\",\"proxyId\":%u,\"id\":%u,",
+		objects[row->object], row->iid, row->sid);
+	textbuf_char(out, '[');
+	for (unsigned i = 0; i < STAT_COLUMNS; i++) {
 		struct stat_column c = column_of(row, i);
-		json_t *item;
 
 		if (row->values[i].kind == STAT_BLANK)
 			continue;
-		item = json_pack("{s:s,s:i,s:i}", "objType", objects[row->object], "proxyId",
-			(int)row->iid, "id", (int)row->sid);
-		if (!item || !stat_value_json(i, &c, &row->values[i], item) ||
-			json_array_append(array, item) < 0) {
-			json_decref(array);
-			array = NULL;
-		}
-		json_decref(item);
+		if (any)
+			textbuf_char(out, ',');
+		any = true;
+		textbuf_str(out, start);
+		stat_value_json(i, &c, &row->values[i], out);
+		textbuf_char(out, '}');
 	}
-	return array;
+	textbuf_char(out, ']');
 }
 
 bool stat_table_next(const struct subsystems *deps, struct stat_table *t, struct textbuf *out)
@@ -104,7 +104,7 @@ bool stat_table_next(const struct subsystems *deps, struct stat_table *t, struct
 		break;
 	case STAT_JSON:
 		textbuf_char(out, t->begun ? ',' : '[');
-		json_write(out, row_json(&row), 0);
+		stat_row_json(&row, out);
 		break;
 	}
 	t->begun = true;

@@ -288,6 +288,32 @@ Test(stat, json_has_the_haproxy_structure)
 	json_decref(all);
 }
 
+Test(stat, json_escapes_a_check_result)
+{
+	static const char *const cases[][2] = {{"caf\xe9", "\"caf\\\\xe9\""},
+		{"caf\xc3\xa9", "\"caf\xc3\xa9\""}, {"a \"b\"", "\"a \\\"b\\\"\""},
+		{"a\\b", "\"a\\\\b\""}, {"a\nb", "\"a\\nb\""}};
+	struct server *a = lab_server(&lab, "aegis", "a");
+
+	lab_check(&lab, a, CHECK_L7MALFORMED);
+	a->last_check.detail_is_cause = true;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		json_t *rows, *health;
+		char *text;
+
+		snprintf(a->last_check.detail, sizeof(a->last_check.detail), "%s", cases[i][0]);
+		text = lab_ask(&lab, "show stat json\n");
+		rows = json_loads(text, 0, NULL);
+		health = ask_json("show health json\n");
+		cr_assert_eq(json_array_size(rows), 7, "%zu", i);
+		cr_assert(strstr(text, cases[i][1]), "%zu", i);
+		cr_assert_eq(json_array_size(health), 4, "%zu", i);
+		json_decref(rows);
+		json_decref(health);
+		free(text);
+	}
+}
+
 Test(stat, info_has_the_keys_that_haproxy_tools_read)
 {
 	static const char *const keys[] = {"Name", "Version", "Release_date", "Nbproc", "Nbthread",

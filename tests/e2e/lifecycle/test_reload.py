@@ -87,6 +87,7 @@ def reload_under_load(node, times):
     assert load.failures == [] and load.done > times
 
 
+@pytest.mark.many_workers
 def test_reloads_under_load_refuse_and_reset_nobody(node):
     reload_under_load(node, SHORT)
 
@@ -137,6 +138,7 @@ def web(tmp_path):
     pages.shutdown()
 
 
+@pytest.mark.many_workers
 def test_requests_on_connections_that_are_kept_follow_a_reload_without_a_failure(web):
     failures, bodies, over = [], set(), threading.Event()
 
@@ -282,6 +284,7 @@ def test_after_a_reload_every_open_connection_is_of_the_new_configuration(node):
         s.close()
 
 
+@pytest.mark.many_workers
 def test_who_waited_for_a_server_during_a_reload_is_of_the_new_configuration(node):
     """Or the earlier one would stay in memory as long as the connection does."""
     def write(weight):
@@ -426,6 +429,7 @@ def test_a_server_that_went_stays_away_after_a_crash_at_once(node):
     assert "aegis,s1," not in node.ctl("show", "stat").stdout
 
 
+@pytest.mark.many_workers
 def test_a_server_that_went_takes_its_connections_with_it_where_it_shall(node):
     node.reload(on_removed="close", servers=[0])
     s = node.connect()

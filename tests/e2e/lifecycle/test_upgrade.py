@@ -53,6 +53,7 @@ def changes_under_load(u, upgrades, reloads_each):
     return load.served
 
 
+@pytest.mark.many_workers
 def test_nothing_fails_over_upgrades_and_reloads_under_load(upgraded):
     changes_under_load(upgraded(), 6, 2)
 

@@ -32,6 +32,7 @@ def route(path, settings):
     return f'{{ path = "{path}"; challenge = {{ {settings} }}; backend = "app"; }}'
 
 
+@pytest.mark.many_workers
 def test_clients_above_the_rate_are_challenged(site):
     node = start(site, ",".join([route("/", 'requests = 2; per = "1h"; difficulty = 8; exempt = ["100.64.0.0/10"];'),
                                  route("/all", 'requests = 1; per = "1h"; by = "route";')]),

@@ -75,6 +75,7 @@ def test_removed_user_cannot_log_in(site, content, effect):
 
 @pytest.mark.parametrize("store", ["local", "cluster", "redis"])
 @pytest.mark.parametrize("on_listener", [False, True], ids=["route", "listener"])
+@pytest.mark.many_workers
 def test_claimed_name_does_not_use_a_verified_users_quota(site, store, on_listener):
     more = ""
     if store == "redis":
@@ -107,6 +108,7 @@ def test_routes_share_one_copy_of_a_users_file(site):
         assert int(re.search(r"rchar: (\d+)", io.read())[1]) < 20 * users.stat().st_size
 
 
+@pytest.mark.many_workers
 def test_limits_survive_a_reload_and_an_upgrade_that_move_their_routes(site):
     node = start(site, f"""{{ path = "/source"; rate_limit = {{ {DAILY} }}; {OK} }},
         {{ path = "/key"; rate_limit = {{ {DAILY} by = "header:X-Key"; }}; {OK} }},
@@ -145,6 +147,7 @@ def test_limits_survive_a_reload_and_an_upgrade_that_move_their_routes(site):
         wait_until(lambda: f"{CLIENT}/32" in bans(node), what="the ban after the third failure")
 
 
+@pytest.mark.many_workers
 def test_sign_out_revokes_one_session_for_good(site):
     node = dashboard_lab.start(site)
     ended, other = token(), token()

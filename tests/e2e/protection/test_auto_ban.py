@@ -82,6 +82,7 @@ def test_old_failures_leave_the_window_and_bans_expire(site):
     assert settle(node) == set()
 
 
+@pytest.mark.many_workers
 def test_connection_limit_of_a_tcp_listener_bans(site):
     node = start(site, TRAP, more=""", { name = "tcp"; mode = "tcp"; bind = ["*:2222"]; default_backend = "app";
         rate_limit = { connections = 1; per = "1h"; }; auto_ban = { failures = 3; }; }""")

@@ -55,6 +55,7 @@ def is_refused(s):
         return True
 
 
+@pytest.mark.many_workers
 def test_beyond_the_limit_of_all_connections_one_waits_and_none_is_lost(site):
     balancer = start(site, limits="connections = 10;")
     with contextlib.ExitStack() as stack:
@@ -69,6 +70,7 @@ def test_beyond_the_limit_of_all_connections_one_waits_and_none_is_lost(site):
     balancer.wait_log("limits?: .*10")
 
 
+@pytest.mark.many_workers
 def test_the_limit_per_source(site):
     start(site, limits="connections_per_source = 5;")
     with contextlib.ExitStack() as stack:
@@ -93,6 +95,7 @@ def test_an_ipv6_network_of_64_bits_is_one_source(site):
             assert is_refused(opened(stack, 1, address=BALANCER6, source=source)[0])
 
 
+@pytest.mark.many_workers
 def test_the_rate_per_source(site):
     start(site, listener='rate_limit = { connections = 10; per = "1s"; burst = 20; by = "source"; };')
     with contextlib.ExitStack() as stack:

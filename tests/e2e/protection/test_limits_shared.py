@@ -49,6 +49,7 @@ class Nodes:
         return 10
 
 
+@pytest.mark.many_workers
 def test_what_one_node_let_through_is_refused_by_the_other(site):
     nodes = Nodes(site, "cluster")
     assert [nodes.ask(8443, "a") for _ in range(11)] == ["200"] * 10 + ["429"]

@@ -97,6 +97,7 @@ def test_upload_waits_and_arrives_once(start, kind, protocol):
 
 @pytest.mark.parametrize(("protocol", "keys"), [
     ("http", ""), ("h2c", 'protocol = "h2c";'), ("https", 'tls = { verify = false; };')], ids=["http", "h2c", "https"])
+@pytest.mark.many_workers
 def test_request_waits_behind_a_published_port_despite_kept_connections(start, protocol, keys):
     bed = start(servers='["ADDRESS:7003"]', backend=keys + 'health = "off";')
     with Forwarder((bed.address, 7003), (bed.address, 7001)):
@@ -218,6 +219,7 @@ def test_rate_limit_counts_a_waiting_request_once(start):
     bed.complete(client, bed.server_with_request())
 
 
+@pytest.mark.many_workers
 def test_released_requests_wait_for_a_full_server(start):
     bed = start(servers=ONE_SLOT, backend='queue = { timeout = "100ms"; };', wait="10m")
     clients = {path: send(bed, path) for path in ("/a", "/b")}
@@ -265,6 +267,7 @@ def test_dead_sites_leave_connections_for_the_others(start):
 
 
 @pytest.mark.parametrize("clients", [1200, pytest.param(10000, marks=pytest.mark.long)])
+@pytest.mark.many_workers
 def test_crowd_at_a_dead_site_is_bounded(start, clients):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     bed = start(wait="10m")

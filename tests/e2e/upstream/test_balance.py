@@ -47,6 +47,7 @@ def choices(number, **where):
     return collections.Counter(open_one(**where) for _ in range(number))
 
 
+@pytest.mark.many_workers
 def test_weights_are_exact_and_smooth(site):
     start(site, servers=servers("weight = 3;", "weight = 1;"))
     order = [open_one() for _ in range(40)]
@@ -66,6 +67,7 @@ def test_leastconn_evens_out(site):
         assert held == {"aegis-01": 10, "aegis-02": 10}
 
 
+@pytest.mark.many_workers
 def test_leastconn_gives_to_whom_has_least(site):
     balancer = start(site, balance="leastconn", servers=servers("weight = 1;", "weight = 4;"))
     with contextlib.ExitStack() as stack:
@@ -101,6 +103,7 @@ def test_a_full_server_is_passed_over(site):
         assert held == {"aegis-01": 2, "aegis-02": 6}
 
 
+@pytest.mark.many_workers
 def test_when_all_are_full_a_client_waits_for_a_place(site):
     start(site, timeouts='connect = "30s";', servers=servers("max_connections = 1;", "max_connections = 1;"))
     with contextlib.ExitStack() as stack, contextlib.ExitStack() as first:

@@ -76,7 +76,7 @@ def statuses(send, number):
 def start_servers(site, *responses):
     servers = [Server(site, 80 + i, response) for i, response in enumerate(responses)]
     text = ", ".join(f'{{ name = "s{i}"; address = "10.10.10.103:{80 + i}"; }}' for i in range(len(servers)))
-    http1_lab.start(site, text, workers=2, listeners=LISTENERS, backend="retry_on = [503];")
+    http1_lab.start(site, text, listeners=LISTENERS, backend="retry_on = [503];")
     return servers
 
 
@@ -85,6 +85,7 @@ def wait_queue(balancer, number):
 
 
 @pytest.mark.parametrize("response", [503, None])
+@pytest.mark.many_workers
 def test_servers_that_all_fail_get_few_retries(site, send, response):
     servers = start_servers(site, *[response] * 4)
     started = time.monotonic()
@@ -108,6 +109,7 @@ def test_retries_hide_one_failing_server(site, send, healthy):
     assert statuses(send, 200) == {200}
 
 
+@pytest.mark.many_workers
 def test_retries_hide_a_crash_with_many_requests_in_flight(site, send):
     servers = start_servers(site, None, 200)
     for server in servers:

@@ -118,6 +118,7 @@ def test_tcp_and_http_clients_share_one_arrival_order(site, slow):
     assert [client.status() for client in clients] == ["200"] * 2
 
 
+@pytest.mark.many_workers
 def test_who_waits_too_long_gets_503(site, slow):
     balancer = start(site, servers=FULL, backend='queue = { timeout = "200ms"; };')
     first = Curl("/1")
@@ -128,6 +129,7 @@ def test_who_waits_too_long_gets_503(site, slow):
     assert first.status() == "200"
 
 
+@pytest.mark.many_workers
 def test_client_that_goes_away_leaves_the_queue(site, slow):
     balancer = start(site, servers=FULL, backend=QUEUE)
     first = Curl("/1")
@@ -160,7 +162,7 @@ def test_stream_that_is_reset_leaves_the_queue(site, slow, start_tls):
 
 def test_workers_take_turns_at_a_full_server(site, slow):
     """Else who frees a place fills it again, and the clients of other workers wait until they are refused."""
-    start(site, FULL, workers=2, backend='queue = { length = 10; timeout = "4s"; };')
+    start(site, FULL, backend='queue = { length = 10; timeout = "4s"; };')
     clients = [Curl("/", *["-o", "/dev/null", url("/")] * 60) for _ in range(8)]
     while any(client.popen.poll() is None for client in clients):
         slow.gate.release()

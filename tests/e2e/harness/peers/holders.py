@@ -30,7 +30,8 @@ PORTS = {"http": 80, "tcp": 81, "https": 443, "h2": 443, "tls": 444}
 
 class Daemon(actors.Balancer):
     def write_conf(self, folder, **values):
-        self.conf.write_text(CONFIG.format(folder=folder, socket=self.socket, **{**DEFAULTS, **values}))
+        values = {**DEFAULTS, "workers": lab.workers(DEFAULTS["workers"]), **values}
+        self.conf.write_text(CONFIG.format(folder=folder, socket=self.socket, **values))
 
 
 class Holders:

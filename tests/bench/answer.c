@@ -1,7 +1,8 @@
 /* The server behind the balancers in the HTTP workloads. It responds to every HTTP/1.1 request with
  * one body from memory, or with --websocket accepts the sample key of RFC 6455 1.3. --certificate
- * turns on TLS, and --script serves the first --size bytes of a file as JavaScript. It prints its
- * port first, and its counts as one line of JSON when stdin ends. */
+ * turns on TLS, and --script serves the first --size bytes of a file as JavaScript. With --changing,
+ * that script ends in the number of the response. Responses are `private` unless --public is given.
+ * It prints its port first, and its counts as one line of JSON when stdin ends. */
 #include "config-build.h"
 #include "web.h"
 #include <errno.h>
@@ -18,7 +19,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { FIRST_MAX = 64 * 1024, FIRST_BODY = 8 * 1024, REST_MAX = 64 * 1024 };
+enum { FIRST_MAX = 64 * 1024, FIRST_BODY = 8 * 1024, REST_MAX = 64 * 1024, STAMP_BYTES = 16 };
 
 struct conn {
 	int fd;
@@ -33,7 +34,8 @@ struct conn {
 struct server {
 	int epoll, listener;
 	SSL_CTX *ctx;
-	uint64_t size, requests, connections;
+	uint64_t size, requests, responses, connections;
+	bool is_public, is_changing;
 	uint8_t first[FIRST_MAX]; /* head and the beginning of the body, for one send */
 	size_t n_first, n_body;	  /* size of `first`, and how much of it is body */
 	struct conn conns[WEB_FD_MAX];
@@ -100,10 +102,20 @@ static bool send_answer(struct server *s, struct conn *c)
 	return true;
 }
 
+static void stamp_body(struct server *s)
+{
+	uint64_t number = s->responses++;
+
+	for (size_t i = 1; i <= STAMP_BYTES && i <= s->n_body; i++, number /= 10)
+		s->first[s->n_first - i] = (uint8_t)('0' + number % 10);
+}
+
 static bool send_answers(struct server *s, struct conn *c)
 {
 	while (c->is_sending || c->owed > 0) {
 		if (!c->is_sending) {
+			if (s->is_changing)
+				stamp_body(s);
 			c->owed--;
 			c->head_from = 0;
 			c->left = s->size - s->n_body;
@@ -212,10 +224,10 @@ static void prepare_head(struct server *s, const char *type)
 {
 	s->n_first = (size_t)snprintf((char *)s->first, sizeof(s->first),
 		"HTTP/1.1 200 OK\r\nContent-Type: %s\r\n"
-		"Cache-Control: private, max-age=0\r\nETag: \"5f3c9a1e-400\"\r\nVary: "
+		"Cache-Control: %s, max-age=0\r\nETag: \"5f3c9a1e-400\"\r\nVary: "
 		"Accept-Encoding\r\n"
 		"Date: Wed, 25 Nov 2026 09:00:00 GMT\r\nContent-Length: %llu\r\n\r\n",
-		type, (unsigned long long)s->size);
+		type, s->is_public ? "public" : "private", (unsigned long long)s->size);
 }
 
 static void prepare_pattern(struct server *s)
@@ -271,6 +283,8 @@ int main(int argc, char **argv)
 {
 	static const struct option options[] = {
 		{"websocket", no_argument, NULL, 'w'},
+		{"public", no_argument, NULL, 'p'},
+		{"changing", no_argument, NULL, 'n'},
 		{"size", required_argument, NULL, 's'},
 		{"script", required_argument, NULL, 'j'},
 		{"certificate", required_argument, NULL, 'c'},
@@ -287,6 +301,10 @@ int main(int argc, char **argv)
 	while ((o = getopt_long(argc, argv, "", options, NULL)) != -1) {
 		if (o == 'w')
 			websocket = true;
+		else if (o == 'p')
+			s->is_public = true;
+		else if (o == 'n')
+			s->is_changing = true;
 		else if (o == 's')
 			s->size = web_number(optarg);
 		else if (o == 'j')

@@ -92,29 +92,39 @@ WEBSOCKET: Edits = {
     "traefik": [],
 }
 
-# Each balancer writes its usual access log line to a file, in batches if it can. One buffer holds the whole body.
-BROWSER: Edits = {
-    "aegislb": [("{access}", "{folder}/access.log")],
-    "haproxy": [("mode http", "mode http\n    option httplog\n    log stderr format raw local0"),
-                ("maxconn 9000", "maxconn 9000\n    tune.bufsize 32768")],
-    "nginx": [("access_log off;", "access_log {folder}/access.log combined buffer=64k flush=1s;"),
-              ("tcp_nodelay on;", "tcp_nodelay on; proxy_buffer_size 32k; proxy_buffers 4 32k; http2_chunk_size 16k;")],
+# One buffer holds the whole body of B1.
+BUFFERS: Edits = {
+    "haproxy": [("maxconn 9000", "maxconn 9000\n    tune.bufsize 32768")],
+    "nginx": [("tcp_nodelay on;", "tcp_nodelay on; proxy_buffer_size 32k; proxy_buffers 4 32k; http2_chunk_size 16k;")],
 }
 
 
-def compressing(aegislb: str) -> Edits:
+def merged(base: Edits, more: Edits) -> Edits:
+    """Return both sets of edits, for the peers in `more`."""
+    return {name: [*base.get(name, []), *edits] for name, edits in more.items()}
+
+
+# Each balancer writes its usual access log line to a file, in batches if it can.
+BROWSER = merged(BUFFERS, {
+    "aegislb": [("{access}", "{folder}/access.log")],
+    "haproxy": [("mode http", "mode http\n    option httplog\n    log stderr format raw local0")],
+    "nginx": [("access_log off;", "access_log {folder}/access.log combined buffer=64k flush=1s;")],
+})
+
+
+def compression(aegislb: str) -> Edits:
     """Add compression at each program's default level. Debian's HAProxy and nginx have no zstd."""
-    edits = {
-        "aegislb": ('backend = "aegis";', 'backend = "aegis"; compress = {{ ' + aegislb + " }};"),
-        "haproxy": ("\nbackend aegis", "\nbackend aegis\n    compression algo gzip\n    compression type text/"),
-        "nginx": ("proxy_http_version 1.1;", "proxy_http_version 1.1; gzip on; gzip_types text/javascript;"),
+    return {
+        "aegislb": [('backend = "aegis";', 'backend = "aegis"; compress = {{ ' + aegislb + " }};")],
+        "haproxy": [("\nbackend aegis", "\nbackend aegis\n    compression algo gzip\n    compression type text/")],
+        "nginx": [("proxy_http_version 1.1;", "proxy_http_version 1.1; gzip on; gzip_types text/javascript;")],
     }
-    return {name: [*BROWSER[name], edit] for name, edit in edits.items()}
 
 
 FEATURES = {"tcp": TCP, "server_tls": SERVER_TLS, "middleware": MIDDLEWARE, "first_tier": FIRST_TIER,
-            "two_tiers": SECOND_TIER, "websocket": WEBSOCKET, "browser": BROWSER, "browser_gzip": compressing(""),
-            "browser_zstd": compressing('encodings = ["zstd", "gzip"];')}
+            "two_tiers": SECOND_TIER, "websocket": WEBSOCKET, "browser": BROWSER,
+            "browser_gzip": merged(BROWSER, compression("")),
+            "browser_zstd": merged(BROWSER, compression('encodings = ["zstd", "gzip"];'))}
 
 
 def with_feature(peer: Peer, feature: str) -> Peer:

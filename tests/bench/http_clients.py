@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import math
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -18,6 +19,7 @@ TIMEOUT_S = 120
 STREAMS = 16  # per HTTP/2 connection
 BROWSER_STREAMS = 4  # 64 on 16 connections, which is as many as a worker of aegislb compresses at once
 ASK_PARALLEL = 16
+STAMP_BYTES = 16  # the end of the body that `answer --changing` replaces
 WRK_REQUESTS_PER_S = 40000  # wrk runs for whole seconds, so its request count becomes a duration
 
 
@@ -34,6 +36,8 @@ class Web:
     warm: bool = True
     grows: str = "connections"  # the field that sized() scales
     feature: str = ""  # see features.py
+    is_public: bool = False  # otherwise the response has `Cache-Control: private`
+    changes: tuple[str, ...] = ()  # what is new in each request: "url", "body" or both
     rate = 0
 
     @property
@@ -81,11 +85,14 @@ def wrk(bench: Bench, workload: Web, port: int) -> Outcome:
     return Outcome(int(done[1]), unfinished=workload.connections)
 
 
-def h2load_bytes(bench: Bench, workload: Web, port: int, protocol: str, headers: dict[str, str]) -> int:
-    """Run h2load, and return the total size of the bodies."""
+def h2load_bytes(bench: Bench, workload: Web, port: int, protocol: str, headers: dict[str, str],
+                 paths: Sequence[str] = (PATH,)) -> int:
+    """Run h2load, and return the total size of the bodies. Each connection asks for the paths in turn."""
+    urls = bench.folder / "urls"
+    urls.write_text("".join(f"https://{HOST}{path}\n" for path in paths))
     text = output_of(bench, ["h2load", protocol, f"-n{workload.requests}", f"-c{workload.connections}",
                              "--tls13-ciphers=TLS_AES_128_GCM_SHA256", f"--connect-to=127.0.0.1:{port}",
-                             *header_options(headers), f"https://{HOST}{PATH}"])
+                             *header_options(headers), f"--input-file={urls}"])
     expected = [f"status codes: {workload.requests} 2xx", f" {workload.requests} succeeded",
                 "Application protocol: " + ("http/1.1" if protocol == "--h1" else "h2")]
     data = re.search(r"\((\d+)\) data", text)
@@ -102,7 +109,8 @@ def h2load(bench: Bench, workload: Web, port: int) -> Outcome:
 
 
 def browser(bench: Bench, workload: Web, port: int) -> Outcome:
-    total = h2load_bytes(bench, workload, port, f"-m{BROWSER_STREAMS}", REVALIDATING)
+    paths = [f"{PATH}/{i}" for i in range(workload.requests)] if "url" in workload.changes else [PATH]
+    total = h2load_bytes(bench, workload, port, f"-m{BROWSER_STREAMS}", REVALIDATING, paths)
     return Outcome(workload.requests, body=total / workload.requests)
 
 
@@ -113,7 +121,8 @@ def check_script(bench: Bench, workload: Web, port: int, encoding: str, mean_siz
                              "-o", str(file), "-w", "%{size_download},%header{content-encoding}",
                              *header_options(REVALIDATING), f"https://{HOST}{PATH}"])
     size, received = text.split(",")
-    if received != encoding or file.read_bytes() != script(workload.size):
+    end = -STAMP_BYTES if "body" in workload.changes else None
+    if received != encoding or file.read_bytes()[:end] != script(workload.size)[:end]:
         raise Failure(f"expected the script with the encoding {encoding!r}, and got {size} bytes with {received!r}")
     if abs(mean_size / int(size) - 1) > 0.02:
         raise Failure(f"a body has {size} bytes, but the mean under load was {mean_size:.0f}")

@@ -23,6 +23,7 @@ KEYS = {"p256": ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"], "rsa": ["rsa:2048
 IDLE_WARM_UP = 200  # connections that stay open, so that the measured ones cannot reuse their memory
 IDLE_SETTLE_S = 0.5
 LOG_FLUSH_S = 5
+MIN_LENGTH = 1024  # the default of aegislb's compress.min_length
 
 
 def make_certificates(folder: Path) -> None:
@@ -41,6 +42,10 @@ def start_server(bench: Bench, workload: Web) -> Process:
         argv.append(f"--certificate={bench.folder}/{workload.certificate}.pem")
     if workload.feature == "websocket":
         argv.append("--websocket")
+    if workload.is_public:
+        argv.append("--public")
+    if "body" in workload.changes:
+        argv.append("--changing")
     if workload.client == "browser":
         (bench.folder / "script.js").write_bytes(script(workload.size))
         argv.append(f"--script={bench.folder}/script.js")
@@ -79,7 +84,7 @@ def idle_bytes(bench: Bench, workload: Web, proxy: Process, port: int) -> float:
 
 
 def expected_encoding(peer: Peer, workload: Web) -> str:
-    encoding = workload.feature.partition("_")[2]
+    encoding = workload.feature.partition("_")[2] if workload.size >= MIN_LENGTH else ""
     return "gzip" if encoding and peer.name != "aegislb" else encoding
 
 

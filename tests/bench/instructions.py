@@ -47,7 +47,18 @@ RUNS = {
     "T3": ("round trip", 0.01, 0.06),
     "S1": ("request", 0.002, 0.027),
     "M1": ("request", 0.002, 0.027),
+    "changing-url": ("request", 0.02, 0.07),
+    "changing-body": ("request", 0.02, 0.07),
+    "below-min-length": ("request", 0.05, 0.3),
 }
+
+# Variants of B2 whose responses are not `private`, but whose compressed form is never worth remembering.
+PUBLIC = Web("", "browser", 16, requests=8000, size=20000, grows="requests", feature="browser_gzip", is_public=True)
+UNREPEATED = [
+    replace(PUBLIC, name="changing-url", changes=("url", "body"), connections=1),  # connections would share URLs
+    replace(PUBLIC, name="changing-body", changes=("body",)),
+    replace(PUBLIC, name="below-min-length", size=1000),
+]
 
 # Variants of W1 in a cluster. The first server is the node's own TLS listener, which announces 1,000 other hosts. In
 # W1h the announcement rules it out for each connection. In W1n, routing by host is off and its weight is 0.
@@ -137,7 +148,8 @@ def total_instructions(bench: Bench, binary: str, name: str, workload: Workload 
 def instructions_per_unit(bench: Bench, binary: str, name: str, profile: Path,
                           setting: Setting | None = None) -> float:
     """Return the cost of one more connection or request. Leave the long run's data in `profile`."""
-    workload = next(w for w in cast(list[Workload | Web], WORKLOADS) if w.name == ("W1" if name in CLUSTERED else name))
+    known = cast(list[Workload | Web], [*WORKLOADS, *UNREPEATED])
+    workload = next(w for w in known if w.name == ("W1" if name in CLUSTERED else name))
     if isinstance(workload, Web):
         workload = replace(workload.counted(), warm=False)  # The subtraction covers the warm-up.
         if name == "S1":  # With more clients, the number of handshakes with the server depends on timing.
@@ -154,7 +166,7 @@ def print_growth(bench: Bench, binary: str, name: str, profiles: Path) -> None:
     allow_descriptors(30000)
     for word, setting in zip(row.words, (row.little, row.much)):
         counts.append(instructions_per_unit(bench, binary, row.of, profiles / f"{name}.{len(counts) + 1}", setting))
-        print(f"{name:3} {word:14}  {counts[-1]:13,.0f}  {counts[-1] / counts[0]:.3f}  {binary}", flush=True)
+        print(f"{name:16} {word:14}  {counts[-1]:13,.0f}  {counts[-1] / counts[0]:.3f}  {binary}", flush=True)
 
 
 def arguments() -> argparse.Namespace:
@@ -181,7 +193,7 @@ def main() -> None:
     with Bench(args.programs, {}) as bench:
         profiles = (args.profiles or bench.folder).resolve()
         profiles.mkdir(parents=True, exist_ok=True)
-        print(f"{'workload':19}  instructions  ratio  binary")
+        print(f"{'workload':32}  instructions  ratio  binary")
         for name in args.only or [name for name in RUNS if name not in CLUSTERED]:
             counts: list[float] = []
             for number, binary in enumerate(args.binaries, 1):
@@ -190,7 +202,8 @@ def main() -> None:
                     continue
                 count = instructions_per_unit(bench, binary, name, profiles / f"{name}.{number}")
                 counts.append(count)
-                print(f"{name:3} per {RUNS[name][0]:10}  {count:13,.0f}  {count / counts[0]:.3f}  {binary}", flush=True)
+                print(f"{name:16} per {RUNS[name][0]:10}  {count:13,.0f}  {count / counts[0]:.3f}  {binary}",
+                      flush=True)
 
 
 if __name__ == "__main__":

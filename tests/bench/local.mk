@@ -82,6 +82,12 @@ bench-files: all
 	$(PYTHON3) -B $(srcdir)/tests/bench/static_files.py --aegislb '$(abs_builddir)/aegislb' $(BENCH)
 .PHONY: bench-files
 EXTRA_DIST += tests/bench/static_files.py
+# Compression, chunked responses, uploads, logins, connection pools and statistics, beside HAProxy, nginx and Caddy
+bench-scenarios: all
+	$(PYTHON3) -B $(srcdir)/tests/bench/scenarios.py --aegislb '$(abs_builddir)/aegislb' $(BENCH)
+.PHONY: bench-scenarios
+EXTRA_DIST += tests/bench/scenarios.py tests/bench/scenarios_configs.py tests/bench/scenarios_server.py \
+	tests/bench/scenarios_workloads.py
 # Lookups in long `allow` and `deny` lists
 bench-networks: tests/bench/networks
 	tests/bench/networks

@@ -16,6 +16,24 @@ static inline struct buffers *http_relay_pool(struct http_exchange *x)
 	return &x->conn->loop->buffers;
 }
 
+/*
+ * On AMD Zen, a long memcpy() is 15 times slower if the target's offset in its page is 1 to 31 bytes
+ * above the source's. Adding a chunk's or frame's header between two pooled buffers does just that.
+ * A body therefore begins at a lower offset in each buffer that it passes through.
+ */
+enum http_relay_offset { HTTP_RELAY_INPUT_OFFSET = 512, HTTP_RELAY_OUTPUT_OFFSET = 256 };
+
+/* Like http_buffer_reserve(). A new buffer begins at `offset` if it has that much to spare. */
+static inline bool http_relay_reserve(
+	struct http_exchange *x, struct http_buffer **b, size_t want, enum http_relay_offset offset)
+{
+	if (!http_buffer_reserve(http_relay_pool(x), b, want))
+		return false;
+	if ((*b)->end == 0 && http_buffer_room(*b) >= want + offset)
+		(*b)->start = (*b)->end = offset;
+	return true;
+}
+
 static inline void http_relay_note_progress(struct http_exchange *x)
 {
 	x->moved = true;

@@ -131,7 +131,7 @@ static enum http_relay_state read_body_once(struct http_exchange *x)
 	}
 	/* The connection's own buffer has the size of a request head. */
 	if (!x->proxy->replayable && can_read_socket(x) &&
-		!http_buffer_reserve(http_relay_pool(x), x->in, HTTP_RELAY_CHUNK))
+		!http_relay_reserve(x, x->in, HTTP_RELAY_CHUNK, HTTP_RELAY_INPUT_OFFSET))
 		return HTTP_RELAY_NO_MEMORY;
 	switch (x->protocol->read(x)) {
 	case HTTP_READ_BYTES:

@@ -52,7 +52,7 @@ static size_t reserve_input(struct http_exchange *x)
 			       : 0;
 	/* Our framing must not spill into one more TLS record. */
 	want = reply_chunk(x) - HTTP_FLOW_OVERHEAD - held;
-	return http_buffer_reserve(http_relay_pool(x), &u->in, want) ? want : 0;
+	return http_relay_reserve(x, &u->in, want, HTTP_RELAY_INPUT_OFFSET) ? want : 0;
 }
 
 /* Reads into the upstream's input buffer. Returns a byte count, 0 at the end, or a negative errno.
@@ -112,8 +112,8 @@ static enum http_relay_state move_reply(struct http_exchange *x)
 		return HTTP_RELAY_WAIT;
 	if (http_flow_direct(&x->response_body, held) == held && !u->is_stream)
 		return pass_reply(x, in);
-	if (!http_buffer_reserve(
-		    http_relay_pool(x), &x->out, http_flow_room(&x->response_body, held)))
+	if (!http_relay_reserve(
+		    x, &x->out, http_flow_room(&x->response_body, held), HTTP_RELAY_OUTPUT_OFFSET))
 		return HTTP_RELAY_NO_MEMORY;
 	n = http_flow_move(
 		&x->response_body, &in, x->out->bytes + x->out->end, http_buffer_room(x->out));
@@ -501,8 +501,8 @@ static enum http_relay_state read_reply_direct(struct http_exchange *x, uint64_t
 
 	if (!link->readable)
 		return HTTP_RELAY_WAIT;
-	if (!http_buffer_reserve(http_relay_pool(x), &x->out,
-		    direct < HTTP_RELAY_CHUNK ? HTTP_RELAY_CHUNK : chunk))
+	if (!http_relay_reserve(x, &x->out, direct < HTTP_RELAY_CHUNK ? HTTP_RELAY_CHUNK : chunk,
+		    HTTP_RELAY_OUTPUT_OFFSET))
 		return HTTP_RELAY_NO_MEMORY;
 	/* Asking for one byte more than the rest shows that nothing follows, which saves the pool a check. */
 	n = link_recv(link, x->out->bytes + x->out->end, (size_t)MIN(direct + 1, chunk));

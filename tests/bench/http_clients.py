@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 TIMEOUT_S = 120
 STREAMS = 16  # per HTTP/2 connection
-BROWSER_STREAMS = 4  # 64 on 16 connections, which is as many as a worker of aegislb compresses at once
+BROWSER_STREAMS = 4  # 64 on 16 connections, which is the most that a worker of aegislb 0.7.0 compresses at once
 ASK_PARALLEL = 16
 STAMP_BYTES = 16  # the end of the body that `answer --changing` replaces
 WRK_REQUESTS_PER_S = 40000  # wrk runs for whole seconds, so its request count becomes a duration

@@ -174,6 +174,25 @@ def test_the_copies_yield_to_the_memory_limit(lab):
                "the memory to be released")
 
 
+@pytest.mark.skipif(SANITIZED, reason="a sanitizer keeps freed memory")
+def test_the_thread_keeps_no_memory_of_zstd(lab):
+    body = TEXT[:100_000] * 10
+    lab.fetch("/first", body, "zstd")
+    before = lab.balancer.resident_bytes()
+    for path in ["/a", "/b"] * 3:
+        lab.fetch(path, body, "zstd")
+    lab.await_copy("/last", TEXT[:5000])
+    assert lab.balancer.resident_bytes() < before + (8 << 20)
+
+
+def test_a_stalled_response_leaves_the_recording_to_another(lab):
+    body = TEXT[:5000]
+    for _ in range(2):
+        lab.fetch("/app.js", body)
+    with lab.request("/app.js", body, cuts=[(1000, 600)]):
+        lab.await_copy("/app.js", body)
+
+
 def visit_at_random(lab, bodies, rng):
     for _ in range(40):
         (path, encoding), body = rng.choice(list(bodies.items()))

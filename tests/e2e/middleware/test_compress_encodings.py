@@ -273,6 +273,17 @@ def test_a_remembered_body_can_change_while_all_encoders_are_in_use(bed, encodin
         assert decoded(fetch(bed, encoding, "/crowded", body=sent, cache="public")) == (sent, True)
 
 
+def test_responses_that_await_a_zstd_copy_count_as_encoders(bed):
+    """Each may need one, if the server then sends other bytes."""
+    body, encodings = BODY[:12_000], []
+    await_copy(bed, "zstd", "/burst", body)
+    for _ in range(66):
+        client, server = request(bed, BROWSER, "/burst")
+        server.respond(200, len(body), [TEXT])
+        encodings.append(bed.until(lambda: client.headers, "the head")["content-encoding"])
+    assert encodings == ["zstd"] * 64 + ["gzip"] * 2
+
+
 @pytest.fixture
 def website(tmp_path, encoding):
     (tmp_path / "text").write_bytes(BODY * 20)  # more than the largest window that browsers accept

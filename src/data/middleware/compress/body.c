@@ -17,9 +17,10 @@ enum {
 	LAST_CHUNK = 3,
 	GZIP_HEADER = 10,
 	GZIP_TRAILER = 8,
-	HOLD_MS = 10, /* a timer fires up to 20 ms late */
+	HOLD_MS = 5, /* a timer fires up to 20 ms late */
 	/* Copies, and zstd encoders beyond ENCODER_BUSY_MAX, are added only below this share of limits.memory. */
 	SPARE_PERCENT = 50,
+	ENCODERS_SHARE = 4, /* of limits.memory, beyond which no encoder is added to a full pool */
 };
 
 _Static_assert(
@@ -129,7 +130,7 @@ static bool is_learning(const struct compress_body *b)
 	return b->visit.task == COPY_CHECKSUM || b->visit.task == COPY_RECORD;
 }
 
-/* Gives the store the next n bytes of the body. An HTTP/2 server may send more than it has announced. */
+/* Gives the store the next n bytes of the body. */
 static void learn(struct compress_body *b, size_t n, bool is_last)
 {
 	struct copy_visit *v = &b->visit;
@@ -274,23 +275,25 @@ static enum http_filter_result send_piece(struct compress_body *b, struct http_b
 	return commit(b, n - skipped, b->mode == ENCODER_FINISH);
 }
 
+static bool take_encoder(struct compress_body *b)
+{
+	const struct http_flow *body = &b->x->response_body;
+
+	if (!b->encoder)
+		b->encoder = encoder_take(b->worker->encoders, b->encoding, b->level,
+			body->kind == HTTP_BODY_LENGTH ? b->matched + body->left
+						       : ENCODER_UNKNOWN_SIZE);
+	return b->encoder != NULL;
+}
+
 /* Chooses between an encoder of its own and pieces. Returns false if out of memory. */
 static bool start_encoding(struct compress_body *b)
 {
-	const struct http_flow *body = &b->x->response_body;
-	bool is_extra = encoder_pool_is_full(b->worker->encoders);
-
 	b->mode = ENCODER_FLUSH; /* there is nothing to flush yet */
-	if (is_extra && b->encoding == HTTP_ENCODING_GZIP) {
-		b->step = COMPRESS_IN_PIECES;
-		return true;
-	}
-	if (is_extra)
-		memory_watch_charge(&loop_of(b)->memory, loop_of(b), ENCODER_BYTES_MAX);
-	b->step = COMPRESS_STREAMING;
-	b->encoder = encoder_take(b->worker->encoders, b->encoding, b->level,
-		body->kind == HTTP_BODY_LENGTH ? b->matched + body->left : ENCODER_UNKNOWN_SIZE);
-	return b->encoder != NULL;
+	b->step = b->encoding == HTTP_ENCODING_GZIP && encoder_pool_is_full(b->worker->encoders)
+			  ? COMPRESS_IN_PIECES
+			  : COMPRESS_STREAMING;
+	return b->step == COMPRESS_IN_PIECES || take_encoder(b);
 }
 
 /* --- with a remembered copy --- */
@@ -344,6 +347,7 @@ static enum http_filter_result compare(struct compress_body *b, struct http_buff
 	if (b->matched < b->visit.length)
 		return give_up_copy(b, COPY_DIFFERS);
 	end_comparison(b, COPY_WHOLE);
+	put_encoder(b);
 	http_trailers_keep(&loop_of(b)->buffers, &x->response_trailers, keeps_trailer);
 	b->bytes_in = b->matched;
 	b->step = COMPRESS_SENDING_COPY;
@@ -356,6 +360,14 @@ static void on_hold_over(struct timer *t)
 
 	b->is_overdue = true;
 	b->x->protocol->wake(b->x);
+}
+
+/* zstd cannot fall back on pieces, so it reserves an encoder before the head promises that encoding. */
+static bool start_comparing(struct compress_body *b)
+{
+	timer_init(&b->hold, on_hold_over);
+	b->step = COMPRESS_COMPARING;
+	return b->encoding != HTTP_ENCODING_ZSTD || take_encoder(b);
 }
 
 /* Returns true if the comparison must end. Only a pause of the server ends it, because a busy worker would only
@@ -379,8 +391,6 @@ static enum http_filter_result filter_run(struct http_body_filter *f, struct htt
 
 	if (b->step == COMPRESS_STREAMING)
 		return stream(b, in);
-	if (b->step == COMPRESS_IDLE)
-		return HTTP_FILTER_DONE;
 	if (http_buffer_held(b->x->out).n > OUT) /* a very large head leaves too little room */
 		return HTTP_FILTER_OUT;
 	if (b->step == COMPRESS_COMPARING)
@@ -407,6 +417,16 @@ static bool has_spare_memory(const struct compress_body *b)
 	return m->used < memory_limit_percent(m->limit, SPARE_PERCENT);
 }
 
+/* An encoder allocates on its first input, so a burst is not yet in the measured memory. */
+static bool can_afford_encoder(const struct compress_body *b)
+{
+	const struct loop *loop = loop_of(b);
+
+	return has_spare_memory(b) &&
+	       (uint64_t)encoder_pool_busy(b->worker->encoders) * ENCODER_BYTES_MAX <
+		       loop->memory.limit / ENCODERS_SHARE / loop->config->workers;
+}
+
 static void visit_store(struct compress_body *b, size_t length, uint64_t url_hash)
 {
 	const uint64_t golden = 0x9e3779b97f4a7c15; /* spreads the low bits over the high ones */
@@ -422,27 +442,20 @@ static void visit_store(struct compress_body *b, size_t length, uint64_t url_has
 bool compress_body_start(
 	struct compress_body *b, const struct http_reply *r, const struct compress_choice *choice)
 {
-	bool lacks_zstd =
-		choice->encoding == HTTP_ENCODING_ZSTD && encoder_pool_is_full(b->worker->encoders);
-	bool is_short_of_memory = lacks_zstd && !has_spare_memory(b);
-
-	if (is_short_of_memory && !choice->allows_gzip)
-		return false;
-	b->encoding = is_short_of_memory ? HTTP_ENCODING_GZIP : choice->encoding;
+	b->encoding = choice->encoding;
 	b->level = choice->level;
-	if (choice->may_remember && b->worker->copies && r->has_length && r->length > 0 &&
-		r->length <= COPIES_BODY_MAX && r->body.kind != HTTP_BODY_CHUNKED)
-		visit_store(b, (size_t)r->length, choice->url_hash);
-	if (b->visit.task == COPY_COMPARE) {
-		timer_init(&b->hold, on_hold_over);
-		b->step = COMPRESS_COMPARING;
-	} else {
-		if (lacks_zstd && choice->allows_gzip)
+	if (b->encoding == HTTP_ENCODING_ZSTD && encoder_pool_is_full(b->worker->encoders)) {
+		if (choice->allows_gzip)
 			b->encoding = HTTP_ENCODING_GZIP;
-		if (!start_encoding(b)) {
-			compress_body_end(b);
+		else if (!can_afford_encoder(b))
 			return false;
-		}
+	}
+	if (choice->may_remember && b->worker->copies && r->has_length && r->length > 0 &&
+		r->length <= COPIES_BODY_MAX)
+		visit_store(b, (size_t)r->length, choice->url_hash);
+	if (!(b->visit.task == COPY_COMPARE ? start_comparing(b) : start_encoding(b))) {
+		compress_body_end(b);
+		return false;
 	}
 	b->filter = (struct http_body_filter){.run = filter_run, .flush = filter_flush};
 	b->x->body_filter = &b->filter;

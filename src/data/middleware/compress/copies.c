@@ -21,7 +21,9 @@ enum {
 	LATE_MAX = 3,
 	LATE_SAMPLE = 32,
 	CPU_SHARE = 10,
-	SLICE_US = 2000, /* of CPU time between two pauses */
+	ZSTD_BLOCK = 32768,  /* its own blocks of 128 KiB would each take 40 ms without a pause */
+	RECORDING_MS = 5000, /* a slower client leaves the recording to the next response */
+	SLICE_US = 2000,     /* of CPU time between two pauses */
 };
 
 struct copy {
@@ -34,7 +36,7 @@ struct copy {
 	enum http_encoding encoding;
 	unsigned n_users; /* visits and the thread */
 	unsigned n_late;
-	bool is_dropped;
+	bool is_recorded, is_dropped;
 	uint8_t plain[];
 };
 
@@ -81,7 +83,7 @@ static void release(struct copies *all, struct copy *c)
 	sparse_free(c, sizeof(*c) + c->length);
 }
 
-/* The caller must be one of the copy's users. */
+/* The copy must have a user, whose release frees it. */
 static void drop(struct copies *all, struct copy *c)
 {
 	struct copy **link = &slot_of(all, c->key)->copies;
@@ -130,7 +132,7 @@ static struct copy *add(struct copies *all, const struct copy_visit *v, uint64_t
 	struct slot *slot = slot_of(all, v->key);
 	struct copy *c;
 
-	if (all->unfinished_bytes + charge > budget / 2)
+	if (all->unfinished_bytes >= budget / 2 || charge > budget / 2)
 		return NULL;
 	while (all->bytes + charge > budget)
 		if (!drop_least_used(all))
@@ -180,6 +182,14 @@ static bool pace(struct copies *all, const struct copy *c)
 	return is_wanted;
 }
 
+static enum encoder_mode mode_after(const struct copy *c, size_t at)
+{
+	if (at == c->length)
+		return ENCODER_FINISH;
+	return c->encoding == HTTP_ENCODING_ZSTD && at % ZSTD_BLOCK == 0 ? ENCODER_FLUSH
+									 : ENCODER_CONTINUE;
+}
+
 /* Returns the length of the compressed body, or 0 on failure. */
 static size_t encode(struct copies *all, const struct copy *c, struct encoder *e, uint8_t *out)
 {
@@ -189,7 +199,7 @@ static size_t encode(struct copies *all, const struct copy *c, struct encoder *e
 		n = MIN(c->length - at, ENCODER_INPUT_MAX);
 		memcpy(encoder_input(e), c->plain + at, n);
 		at += n;
-		encoder_submit(e, n, at < c->length ? ENCODER_CONTINUE : ENCODER_FINISH);
+		encoder_submit(e, n, mode_after(c, at));
 		if (encoder_run(e, out + total, packed_max(c->length) - total, &n) !=
 				ENCODER_DONE ||
 			!pace(all, c))
@@ -214,6 +224,9 @@ static uint8_t *pack(struct copies *all, const struct copy *c, size_t *ret_lengt
 	packed = *ret_length > 0 ? realloc(out, *ret_length) : NULL;
 	if (!packed)
 		free(out);
+	/* The C library would keep the pages that zstd has just freed, so they are taken and given to the system. */
+	if (c->encoding == HTTP_ENCODING_ZSTD && (out = malloc(ENCODER_BEST_BYTES_MAX)) != NULL)
+		sparse_free(out, ENCODER_BEST_BYTES_MAX);
 	return packed;
 }
 
@@ -264,16 +277,18 @@ static void *run(void *arg)
 	return NULL;
 }
 
-/* Gives a recorded body to the thread. Returns false if that cannot start. */
-static bool enqueue(struct copies *all, struct copy *c)
+/* Gives a recorded body to the thread. If that cannot start, the key is tried again as if its body had changed. */
+static void enqueue(struct copies *all, struct copy *c)
 {
 	if (!all->has_thread)
 		all->has_thread = thread_start_named(&all->thread, "compressor", run, all) == 0;
-	if (all->has_thread) {
-		list_add_tail(&all->waiting, &c->waiting);
-		pthread_cond_signal(&all->changed);
+	if (!all->has_thread) {
+		sighting_changed(&slot_of(all, c->key)->sighting, c->key);
+		return;
 	}
-	return all->has_thread;
+	c->is_recorded = true;
+	list_add_tail(&all->waiting, &c->waiting);
+	pthread_cond_signal(&all->changed);
 }
 
 /* --- responses --- */
@@ -300,6 +315,11 @@ void copies_begin(struct copies *all, struct copy_visit *v, uint64_t memory_limi
 
 	pthread_mutex_lock(&all->lock);
 	c = find(slot, v);
+	if (c && !c->is_recorded &&
+		mono_reached(mono_now(), mono_add_ms(c->used_at, RECORDING_MS))) {
+		drop(all, c);
+		c = NULL;
+	}
 	if (!c)
 		step = sighting_note(&slot->sighting, v->key);
 	if (c && c->packed && is_worth_a_wait(c))
@@ -308,7 +328,7 @@ void copies_begin(struct copies *all, struct copy_visit *v, uint64_t memory_limi
 		v->task = COPY_CHECKSUM;
 	else if (step == SIGHTING_RECORD && (c = add(all, v, memory_limit)) != NULL)
 		v->task = COPY_RECORD;
-	if (c)
+	if (c && (c->is_recorded || v->task == COPY_RECORD))
 		touch(all, c);
 	if (c && v->task != COPY_NOTHING) {
 		c->n_users++;
@@ -345,7 +365,9 @@ void copies_end(struct copies *all, struct copy_visit *v)
 			v->outcome == COPY_WHOLE &&
 			sighting_repeats(&slot_of(all, v->key)->sighting, v->key, v->checksum);
 
-		if (c && (!repeats || c->is_dropped || !enqueue(all, c)))
+		if (c && repeats && !c->is_dropped)
+			enqueue(all, c);
+		if (c && !c->is_recorded)
 			drop(all, c);
 	}
 	if (c)

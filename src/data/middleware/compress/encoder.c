@@ -186,9 +186,9 @@ void encoder_pool_free(struct encoder_pool *pool)
 	free(pool);
 }
 
-bool encoder_pool_is_full(const struct encoder_pool *pool)
+unsigned encoder_pool_busy(const struct encoder_pool *pool)
 {
-	return pool->n_busy >= ENCODER_BUSY_MAX;
+	return pool->n_busy;
 }
 
 static enum library library_for(enum http_encoding encoding, unsigned level)

@@ -13,7 +13,8 @@ enum {
 	ENCODER_INPUT_MAX = 8192,
 	ENCODER_FLUSH_ROOM_MIN = 16, /* with less, a gzip flush can repeat its marker forever */
 	ENCODER_DEFAULT_LEVEL = 0,   /* ISA-L for gzip if the build has it, and otherwise level 4 */
-	ENCODER_BEST_LEVEL = 10, /* for the background: it is slow, and zstd takes up to 9 MiB */
+	ENCODER_BEST_LEVEL = 10,     /* slow, and so only for the background */
+	ENCODER_BEST_BYTES_MAX = 9 << 20, /* of zstd at that level */
 };
 
 #define ENCODER_UNKNOWN_SIZE UINT64_MAX
@@ -39,8 +40,13 @@ struct encoder_pool *encoder_pool_new(void);
 /* All encoders must have been put back. */
 void encoder_pool_free(struct encoder_pool *pool);
 
+unsigned encoder_pool_busy(const struct encoder_pool *pool);
+
 /* A full pool still hands out encoders. The caller decides whether it can afford one more. */
-bool encoder_pool_is_full(const struct encoder_pool *pool);
+static inline bool encoder_pool_is_full(const struct encoder_pool *pool)
+{
+	return encoder_pool_busy(pool) >= ENCODER_BUSY_MAX;
+}
 
 /* Starts a stream of size_bytes of input, at a level from 1 to 9 or one of the named ones. Returns NULL if out
  * of memory. */

@@ -13,7 +13,7 @@ struct sighting {
 	uint32_t checksum;
 	bool has_checksum;
 	uint8_t claims;	 /* responses with other keys that do not take the slot */
-	uint8_t changes; /* times that the body was another */
+	uint8_t changes; /* times that the body has changed */
 	uint8_t skips;	 /* responses to ignore before the next checksum */
 };
 
@@ -25,7 +25,7 @@ enum sighting_step sighting_note(struct sighting *s, uint64_t key);
 /* Notes the checksum of a whole body. Returns whether the previous one was the same. */
 bool sighting_repeats(struct sighting *s, uint64_t key, uint32_t checksum);
 
-/* Notes that a body which had repeated is now another. */
+/* Notes that a body which had repeated has changed. */
 void sighting_changed(struct sighting *s, uint64_t key);
 
 #endif

@@ -164,7 +164,7 @@ static void verify(struct login *l, const struct addr *client, struct span user,
 
 	if (t)
 		reply = verifier_ask(l->deps.verifier, &question);
-	if (!t || reply.status != VERIFY_QUEUED) {
+	if (reply.status != VERIFY_QUEUED) {
 		free(t);
 		return web_respond_text(
 			a, 503, "Too many passwords are being checked. Try again.\n");

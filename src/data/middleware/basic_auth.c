@@ -1,8 +1,10 @@
 /* Basic authentication (RFC 7617). A request is suspended while the verifier thread checks its
- * password. Valid credentials are then cached as a keyed digest for five minutes. */
+ * password. Valid credentials are then cached as a keyed digest for five minutes. A wrong password
+ * is logged and counted for auto_ban when its result arrives, even if its client has left. */
 #include "data/http/middleware.h"
 #include "data/http/respond.h"
 #include "data/io/loop.h"
+#include "data/middleware/auto_ban.h"
 #include "http/basic.h"
 #include "http/bytes.h"
 #include "runtime/passwords/verify.h"
@@ -11,20 +13,68 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+extern const struct middleware_hooks auth_hooks;
+
 struct basic_auth {
 	struct middleware_deps deps;
-	struct list pending;	  /* of struct login */
+	struct list attempts;
 	struct login_cache cache; /* with the client's address; saves taking the verifier's lock */
 };
 
-struct login {
-	struct list pending;
-	struct http_exchange *x;
-	uint64_t tag; /* identifies the verification that it waits for */
+/* A verification whose result this worker expects. It outlives its requests, because a client that
+ * has left can still learn the result: a right password passes at once the next time. */
+struct attempt {
+	struct list node;
+	struct list logins;
+	uint64_t tag;
 	struct login_digest digest;
-	char user[64]; /* for the log; truncated */
+	/* The rest describes the first request, in case the password is wrong. */
+	struct addr client;
+	uint16_t listener;
+	char user[64]; /* truncated */
+	pin_t pin;     /* keeps `rules` valid */
+	struct auto_ban_rules rules;
+};
+
+/* The state of a request. */
+struct login {
+	struct list node; /* in an attempt's `logins` while the request is suspended */
+	struct http_exchange *x;
 	bool valid;
 };
+
+/* --- attempts --- */
+
+static struct attempt *find_attempt(struct basic_auth *m, uint64_t tag)
+{
+	list_for_each (it, &m->attempts) {
+		struct attempt *t = container_of(it, struct attempt, node);
+
+		if (t->tag == tag)
+			return t;
+	}
+	return NULL;
+}
+
+static void begin_attempt(const struct middleware_call *call, struct attempt *t, struct span user)
+{
+	struct basic_auth *m = call->shared;
+
+	list_init(&t->logins);
+	t->client = call->x->client;
+	t->listener = call->x->conn->listener;
+	memcpy(t->user, user.p, user.n < sizeof(t->user) ? user.n : sizeof(t->user) - 1);
+	t->pin = pins_add(&m->deps.loop->pins, call->x->pin);
+	auto_ban_find_rules(call, &auth_hooks, 401, &t->rules);
+	list_add_tail(&m->attempts, &t->node);
+}
+
+static void end_attempt(struct basic_auth *m, struct attempt *t)
+{
+	list_del(&t->node);
+	pins_drop(&m->deps.loop->pins, t->pin);
+	free(t);
+}
 
 /* --- requests --- */
 
@@ -65,27 +115,50 @@ static struct verify_reply ask(
 	return verifier_ask(m->deps.verifier, &q);
 }
 
-static enum middleware_result verify(
-	struct basic_auth *m, struct login *login, const struct credentials *c)
+/* Handles a reply that needs no verification. */
+static enum middleware_result decide_at_once(const struct middleware_call *call,
+	const struct verify_reply *reply, const struct login_digest *digest)
 {
-	struct verify_reply reply = ask(m, login->x, c);
+	struct basic_auth *m = call->shared;
 
-	switch (reply.status) {
-	case VERIFY_QUEUED:
-	case VERIFY_JOINED:
-		login->tag = reply.tag;
-		list_add_tail(&m->pending, &login->pending);
-		return MIDDLEWARE_SUSPEND;
-	case VERIFY_CACHED:
-		login_cache_add(&m->cache, &login->digest, reply.until);
+	if (reply->status == VERIFY_CACHED) {
+		login_cache_add(&m->cache, digest, reply->until);
 		return MIDDLEWARE_CONTINUE;
-	case VERIFY_THROTTLED:
-		http_respond_too_many(login->x, END_LIMIT_PASSWORDS, reply.wait_us);
-		return MIDDLEWARE_RESPONDED;
-	case VERIFY_BUSY:
-		break;
 	}
-	return middleware_refuse(login->x, 503, END_LIMIT_PASSWORDS, NULL);
+	if (reply->status == VERIFY_THROTTLED) {
+		http_respond_too_many(call->x, END_LIMIT_PASSWORDS, reply->wait_us);
+		return MIDDLEWARE_RESPONDED;
+	}
+	return middleware_refuse(call->x, 503, END_LIMIT_PASSWORDS, NULL);
+}
+
+/* The attempt is allocated first, so that no verification can start without one. */
+static enum middleware_result verify(const struct middleware_call *call,
+	const struct credentials *c, const struct login_digest *digest)
+{
+	struct basic_auth *m = call->shared;
+	struct login *login = call->state;
+	struct attempt *fresh = malloc(sizeof(*fresh)), *t;
+	struct verify_reply reply;
+
+	if (!fresh)
+		return middleware_refuse(call->x, 503, END_NO_MEMORY, NULL);
+	reply = ask(m, call->x, c);
+	if (reply.status != VERIFY_QUEUED && reply.status != VERIFY_JOINED) {
+		free(fresh);
+		return decide_at_once(call, &reply, digest);
+	}
+	t = find_attempt(m, reply.tag);
+	if (t) {
+		free(fresh);
+	} else {
+		t = fresh;
+		*t = (struct attempt){.tag = reply.tag, .digest = *digest};
+		begin_attempt(call, t, c->user);
+	}
+	login->x = call->x;
+	list_add_tail(&t->logins, &login->node);
+	return MIDDLEWARE_SUSPEND;
 }
 
 /* An unknown user is never cached, but is checked against another user's hash to take as long. */
@@ -96,20 +169,18 @@ static enum middleware_result check(
 	struct credentials c = {
 		.user = user, .password = password, .hash = users_hash(users, user)};
 	struct basic_auth *m = call->shared;
-	struct login *login = call->state;
+	struct login_digest digest;
 
 	c.known = c.hash != NULL;
 	if (!c.known)
 		c.hash = users_any_hash(users);
-	login->digest = login_cache_digest(&m->cache, &c, &call->x->client);
-	if (login_cache_find(&m->cache, &login->digest, loop_now(m->deps.loop), NULL))
+	digest = login_cache_digest(&m->cache, &c, &call->x->client);
+	if (login_cache_find(&m->cache, &digest, loop_now(m->deps.loop), NULL))
 		return MIDDLEWARE_CONTINUE;
-	login->x = call->x;
-	memcpy(login->user, user.p,
-		user.n < sizeof(login->user) ? user.n : sizeof(login->user) - 1);
-	return verify(m, login, &c);
+	return verify(call, &c, &digest);
 }
 
+/* auto_ban ignores this response: either no password was tried, or report_failure() counts it. */
 static enum middleware_result challenge(const struct middleware_call *call)
 {
 	const struct config_auth *auth = &call->group->auth;
@@ -119,6 +190,7 @@ static enum middleware_result challenge(const struct middleware_call *call)
 
 	snprintf(value, sizeof(value), "Basic realm=\"%s\", charset=\"UTF-8\"", auth->realm);
 	call->x->reason = END_UNAUTHORIZED;
+	call->x->is_blameless = true;
 	http_respond_text(call->x, &response, NULL);
 	return MIDDLEWARE_RESPONDED;
 }
@@ -156,12 +228,10 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	else if (!auth->forward)
 		http_edits_remove(&call->x->request_edits, span_str("Authorization"));
 	if (http_basic_parse(authorization(call->x, call->head), buf, &user, &password) &&
-		password.n < VERIFY_PASSWORD_MAX) {
+		password.n < VERIFY_PASSWORD_MAX)
 		result = check(call, user, password);
-	} else {
-		call->x->is_blameless = true; /* no password was tried */
+	else
 		result = challenge(call);
-	}
 	if (result == MIDDLEWARE_CONTINUE)
 		set_user_header(call, user);
 	sodium_memzero(buf, sizeof(buf));
@@ -186,63 +256,54 @@ static void on_cancel(const struct middleware_call *call)
 {
 	struct login *login = call->state;
 
-	list_del(&login->pending);
+	list_del(&login->node);
 }
 
 /* --- results of the verifier --- */
 
-/* Reports a failed login. The control thread logs it for tools such as fail2ban. */
-static void report_failure(struct loop *loop, const struct login *login)
+/* Counts a wrong password for auto_ban, and has the control thread log it for tools such as
+ * fail2ban. */
+static void report_failure(struct loop *loop, const struct attempt *t)
 {
 	struct worker_event *r = worker_event_new(WORKER_EVENT_AUTH_FAILED, loop->index);
 	struct refusal_info *e = r ? calloc(1, sizeof(*e)) : NULL;
 
-	_Static_assert(sizeof(login->user) <= sizeof(e->name), "the user name fits the event");
+	_Static_assert(sizeof(t->user) <= sizeof(e->name), "the user name fits the event");
 	if (e) {
-		e->client = login->x->client;
-		e->listener = login->x->conn->listener;
-		memcpy(e->name, login->user, sizeof(login->user));
+		e->client = t->client;
+		e->listener = t->listener;
+		memcpy(e->name, t->user, sizeof(t->user));
 		r->items.errors = e;
 		r->n = 1;
 	}
 	loop_send_event(loop, r);
+	for (size_t i = 0; i < t->rules.n; i++)
+		offenses_add(loop, t->rules.all[i], &t->client);
 }
 
-static struct login *find_waiting(struct basic_auth *m, uint64_t tag)
-{
-	list_for_each (it, &m->pending) {
-		struct login *login = container_of(it, struct login, pending);
-
-		if (login->tag == tag)
-			return login;
-	}
-	return NULL;
-}
-
-/* Resumes the requests that wait for a verification. One wrong password counts as one failure,
- * however many requests and workers carried it. */
+/* Ends an attempt, and resumes the requests that still wait for it. One wrong password counts as one
+ * failure, however many requests and workers carried it. */
 static void worker_command(void *shared, const struct worker_command *command)
 {
 	struct basic_auth *m = shared;
-	struct login *login =
-		command->kind == WORKER_VERIFIED ? find_waiting(m, command->tag) : NULL;
-	bool is_failure;
+	struct attempt *t = command->kind == WORKER_VERIFIED ? find_attempt(m, command->tag) : NULL;
 
-	if (!login)
+	if (!t)
 		return;
 	if (command->good)
-		login_cache_add(&m->cache, &login->digest,
-			mono_add_ms(loop_now(m->deps.loop), LOGIN_CACHE_MS));
-	is_failure = !command->good && verifier_claim_failure(m->deps.verifier, command->tag);
-	if (is_failure)
-		report_failure(m->deps.loop, login);
-	/* Resuming one request may end others, so the search restarts each time. */
-	for (; login; login = find_waiting(m, command->tag), is_failure = false) {
-		list_del(&login->pending);
-		login->x->is_blameless = !command->good && !is_failure;
+		login_cache_add(
+			&m->cache, &t->digest, mono_add_ms(loop_now(m->deps.loop), LOGIN_CACHE_MS));
+	else if (verifier_claim_failure(m->deps.verifier, t->tag))
+		report_failure(m->deps.loop, t);
+	/* Resuming one request may end others, which then leave the list. */
+	while (!list_is_empty(&t->logins)) {
+		struct login *login = container_of(t->logins.next, struct login, node);
+
+		list_del(&login->node);
 		login->valid = command->good;
 		middleware_resume(login->x);
 	}
+	end_attempt(m, t);
 }
 
 static void *worker_new(const struct middleware_deps *deps)
@@ -252,7 +313,7 @@ static void *worker_new(const struct middleware_deps *deps)
 	if (!m)
 		return NULL;
 	m->deps = *deps;
-	list_init(&m->pending);
+	list_init(&m->attempts);
 	login_cache_init(&m->cache);
 	return m;
 }
@@ -261,6 +322,8 @@ static void worker_free(void *shared)
 {
 	struct basic_auth *m = shared;
 
+	list_for_each_safe (it, &m->attempts)
+		end_attempt(m, container_of(it, struct attempt, node));
 	login_cache_release(&m->cache);
 	free(m);
 }

@@ -27,7 +27,6 @@ struct verifier {
 	/* Only for the verifier's thread: */
 	struct crypt_data *crypt;     /* scratch space for crypt_r(); allocated on first use */
 	struct login_cache passwords; /* valid logins, without the client's address */
-	struct login_cache failures;  /* the addresses that have sent a wrong password */
 
 	pthread_mutex_t lock;	    /* for the rest */
 	struct login_cache clients; /* valid logins, with the client's address */
@@ -49,7 +48,7 @@ struct job {
 	struct waiter *waiters; /* under the lock while the job is in `jobs` */
 	uint64_t tag;
 	bool is_shared; /* identical logins may join it, and its result is cached */
-	struct login_digest in_clients, in_passwords, in_failures;
+	struct login_digest in_clients, in_passwords;
 	bool known;
 	char hash[USERS_HASH_MAX];
 	char password[VERIFY_PASSWORD_MAX];
@@ -78,8 +77,7 @@ static bool password_matches(struct verifier *v, const struct job *j)
 }
 
 /* The lookup is here rather than in verifier_ask(), so that every guess needs room in the queue.
- * After a failure, a client's passwords are always hashed. Otherwise it could tell a wrong guess by
- * the delay, and disconnect before the 401 that the log and auto_ban count. */
+ * Otherwise a full queue would refuse only the wrong guesses, and nobody would count them. */
 static bool is_valid(struct verifier *v, const struct job *j)
 {
 	struct mono now = mono_now(), until = mono_add_ms(now, LOGIN_CACHE_MS);
@@ -87,14 +85,11 @@ static bool is_valid(struct verifier *v, const struct job *j)
 
 	if (!j->is_shared)
 		return password_matches(v, j);
-	if (login_cache_find(&v->passwords, &j->in_passwords, now, NULL) &&
-		!login_cache_find(&v->failures, &j->in_failures, now, NULL))
+	if (login_cache_find(&v->passwords, &j->in_passwords, now, NULL))
 		return true;
 	good = password_matches(v, j);
 	if (good)
 		login_cache_add(&v->passwords, &j->in_passwords, until);
-	else
-		login_cache_add(&v->failures, &j->in_failures, until);
 	return good;
 }
 
@@ -151,7 +146,6 @@ struct verifier *verifier_new(void)
 	pthread_mutex_init(&v->lock, NULL);
 	list_init(&v->jobs);
 	login_cache_init(&v->passwords);
-	login_cache_init(&v->failures);
 	login_cache_init(&v->clients);
 	conf = event_config_new();
 	if (conf) {
@@ -176,7 +170,6 @@ void verifier_free(struct verifier *v)
 	if (v->base)
 		event_base_free(v->base);
 	login_cache_release(&v->passwords);
-	login_cache_release(&v->failures);
 	login_cache_release(&v->clients);
 	pthread_mutex_destroy(&v->lock);
 	free(v->crypt);
@@ -238,7 +231,7 @@ static bool add_waiter(struct job *j, struct mailbox *to)
 static struct job *add_job(
 	struct verifier *v, const struct verify_question *q, const struct login_digest *in_clients)
 {
-	const struct credentials *c = &q->credentials, nobody = {.hash = ""};
+	const struct credentials *c = &q->credentials;
 	struct job *j = v->n_jobs < VERIFY_WAITING_MAX ? calloc(1, sizeof(*j)) : NULL;
 
 	if (!j)
@@ -251,7 +244,6 @@ static struct job *add_job(
 	j->is_shared = q->client != NULL;
 	j->in_clients = *in_clients;
 	j->in_passwords = login_cache_digest(&v->passwords, c, NULL);
-	j->in_failures = login_cache_digest(&v->failures, &nobody, q->client);
 	j->known = c->known;
 	memcpy(j->hash, c->hash, strlen(c->hash) + 1);
 	memcpy(j->password, c->password.p, c->password.n);

@@ -6,6 +6,9 @@
  * receive them. Any other login must pass the client's throttle and the queue. Only then does the
  * thread skip the hash for a password that it has found valid for another client.
  *
+ * The caches and the delay reveal a result to a client that does not wait for it. The caller must
+ * therefore report a wrong password even if its client has left.
+ *
  * The daemon creates and frees the verifier while its thread is not running. Any thread may call
  * verifier_ask() and verifier_claim_failure(). */
 #ifndef RUNTIME_PASSWORDS_VERIFY_H

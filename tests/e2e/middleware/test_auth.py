@@ -3,6 +3,8 @@
 import base64
 import contextlib
 import shutil
+import socket
+import struct
 import subprocess
 import threading
 import time
@@ -11,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from harness.lab import BALANCER, inside, wait_until
+from harness.labs.access.protection_lab import CLIENT, bans
 from harness.labs.http1_lab import ONE, Web
 from harness.wire import connect, read_exactly
 
@@ -20,13 +23,16 @@ LISTENER = """, {{
     name = "web"; mode = "http"; bind = ["*:8080"];
     routes = ( {{ path = "/private"; respond = {{ body = "hello\\n"; }}; auth = {{ realm = "the lab"; users = "{users}"; }}; }},
                {{ path = "/whoami"; backend = "aegis"; auth = {{ users = "{users}"; }}; }},
+               {{ path = "/app"; backend = "aegis"; }},
+               {{ path = "/app/admin"; backend = "aegis"; auth = {{ users = "{users}"; }};
+                  auto_ban = {{ failures = 3; }}; }},
                {{ respond = {{ body = "free\\n"; }}; }} );
 }}"""
 
 
-def hash_of(password, method="yescrypt"):
+def hash_of(password, method="yescrypt", *options):
     """As an operator makes it; yescrypt takes tens of milliseconds."""
-    return subprocess.run(["mkpasswd", "-m", method, "-s"], input=password, capture_output=True, text=True, check=True).stdout.strip()
+    return subprocess.run(["mkpasswd", "-m", method, "-s", *options], input=password, capture_output=True, text=True, check=True).stdout.strip()
 
 
 class Guarded:
@@ -54,8 +60,8 @@ def with_workers(*numbers):
     return pytest.mark.parametrize("guarded", numbers, indirect=True, ids=lambda number: f"{number}_workers")
 
 
-def send_login(s, credentials):
-    s.sendall(b"GET /private HTTP/1.1\r\nHost: a\r\nAuthorization: Basic %s\r\n\r\n" % base64.b64encode(credentials))
+def send_login(s, credentials, path=b"/private"):
+    s.sendall(b"GET %s HTTP/1.1\r\nHost: a\r\nAuthorization: Basic %s\r\n\r\n" % (path, base64.b64encode(credentials)))
 
 
 def status_of(s):
@@ -202,3 +208,37 @@ def test_different_passwords_are_throttled_across_workers(guarded):
     statuses = [status for number in range(64) for status in log_in_at_once(b"eve:%d" % number)]
     assert statuses[:20] == [401] * 20 and set(statuses) <= {401, 429}
     assert statuses.count(401) <= 21 + time.monotonic() - start
+
+
+@with_workers(1, 16)
+@pytest.mark.parametrize("leaves, path", [(True, b"/app/admin"), (False, b"/app/admin"), (False, b"/app/Admin")],
+                         ids=["client_leaves", "client_waits", "other_spelling"])
+def test_each_wrong_password_is_logged_and_counted_once(guarded, leaves, path):
+    """A client that leaves during the hash can still learn the result, because a right password is cached."""
+    balancer = guarded.balancer
+    guarded.write(f"bob:{hash_of('secret', 'bcrypt', '-R', '12')}\n")
+    assert balancer.ask("reload").strip() == ""
+
+    def log_in(password, connections, leaves):
+        before = verifier_cpu_ns(balancer)
+        with contextlib.ExitStack() as stack:
+            sockets = [stack.enter_context(connect(port=8080)) for _ in range(connections)]
+            for s in sockets:
+                s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                s.settimeout(60)
+                send_login(s, b"bob:" + password, path)
+            wait_until(lambda: verifier_cpu_ns(balancer) > before + 5e6, seconds=60, what="the hash to start")
+            if not leaves:
+                assert {status_of(s) for s in sockets} == {401}
+
+    def failures():
+        return balancer.log().count(f"event=auth-fail src={CLIENT} ")
+
+    log_in(b"secret", 1, leaves=True)
+    wait_until(lambda: guarded.ask("/private", "-u", "bob:secret") == "200", seconds=60, what="the right password")
+    for number, connections in enumerate([8, 1, 1], 1):
+        assert not bans(balancer)
+        log_in(b"wrong%d" % number, connections, leaves)
+        wait_until(lambda: failures() >= number, seconds=60, what="the failure in the log")
+        assert failures() == number
+    wait_until(lambda: f"{CLIENT}/32" in bans(balancer), what="the ban")

@@ -349,6 +349,8 @@ void node_check_idle(void)
 	oracle_check_zero("open connections", kernel_connections());
 	if (n.is_draining) /* its listeners keep their pins */
 		return;
+	n.is_verifier_slow = false; /* a verification keeps a pin after its client has left */
+	node_iterate();
 	node_reload_quickly(); /* the newest generation would hide a leaked pin */
 	node_iterate();
 	node_iterate();

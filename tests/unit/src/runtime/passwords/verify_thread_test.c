@@ -161,12 +161,12 @@ Test(verify, throttled_client_learns_nothing_from_other_clients)
 	cr_assert_eq(ask(0, 2, "bob", "secret").status, VERIFY_THROTTLED);
 }
 
-Test(verify, right_password_is_hashed_after_a_wrong_one)
+Test(verify, wrong_password_does_not_affect_the_right_one)
 {
 	cr_assert(logs_in(1, "bob", "secret"));
 	cr_assert_not(logs_in(2, "bob", "wrong"));
 	cr_assert(logs_in(2, "bob", "secret"));
-	cr_assert_eq(hashes, 3);
+	cr_assert_eq(hashes, 2);
 }
 
 Test(verify, unknown_user_is_always_hashed)

@@ -13,16 +13,24 @@ struct http2_upstream_list {
 
 struct shared_pool;
 
+/* Idle connections that go to the shared pool after the same delay. */
+struct http_handover {
+	struct list by_age;
+	struct timer timer;
+	uint32_t delay_ms;
+};
+
 struct http_pool {
 	struct http2_upstream_list *servers; /* by server id */
 	struct list connections;	     /* all HTTP/2 connections */
 	struct list flushes;		     /* connections with pending work */
 	struct list flush_mark;		     /* ends the batch that is running */
 	/* Idle HTTP/1 connections. Each is in one of the lists by age, which have the oldest first. */
-	struct list *lists; /* by http_pool_list_index(); list_lazy_init() */
-	struct list recent; /* by age: those that will go to the shared pool */
-	struct list kept;   /* by age: those that stay with this worker */
-	struct timer expiry, handover;
+	struct list *lists;	      /* by http_pool_list_index(); list_lazy_init() */
+	struct http_handover spare;   /* at most one for each server */
+	struct http_handover surplus; /* the others that any worker may use */
+	struct list kept;	      /* by age: those that stay with this worker */
+	struct timer expiry;
 	unsigned n_idle;
 	/* The limit for those and the worker's shared ones together. Beyond it, the oldest is closed. */
 	unsigned max;
@@ -39,6 +47,7 @@ struct http_proxy {
 	struct loop *loop;
 	struct dispatcher *dispatcher;
 	struct http_pool pool;
+	size_t converted; /* input that the running exchange has parsed or compressed: relay.c */
 	struct accept_poll *accept_poll; /* restart/accept.h; NULL: not used yet */
 	/* The backends and members to which a connect has just failed: hop_choice.h */
 	struct mono failures_until;

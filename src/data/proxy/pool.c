@@ -15,9 +15,11 @@ enum {
 	IDLE_MS = 30000, /* servers commonly close connections that are idle for longer */
 	IDLE_MAX = 4096, /* idle connections per worker */
 	IDLE_SHARE = 16, /* idle connections use at most 1/16 of the descriptors */
-	/* A busy worker needs a connection again within this time, and so never takes the shared pool's
-	 * lock. The timer adds up to 20 ms. */
-	HANDOVER_MS = 5,
+	/* A worker that needs a connection again within these times does not pay for sharing it. The timers
+	 * add up to 20 ms. See doc/internals/decisions/031. */
+	SPARE_MS = 500,
+	SURPLUS_MS = 5,
+	SPARE_WORKERS_MAX = 64, /* so that the spares leave most of Apache's 150 processes free */
 	KEEP_ALIVE_MARGIN_MS = 1000,
 	SURE_IDLE_MS = 1500, /* Gunicorn closes after 2 s, and does not announce it */
 	QUIET_MS = OUTLIER_LATE_MS / 2,
@@ -85,7 +87,8 @@ void http_pool_drop(struct http_proxy *proxy, uint32_t server)
 {
 	struct list taken;
 
-	drop_listed(&proxy->pool.recent, server);
+	drop_listed(&proxy->pool.spare.by_age, server);
+	drop_listed(&proxy->pool.surplus.by_age, server);
 	drop_listed(&proxy->pool.kept, server);
 	list_init(&taken);
 	if (proxy->pool.shared)
@@ -143,13 +146,16 @@ static inline struct list *idle_list(struct http_proxy *proxy, uint32_t server,
 	return list_lazy_init(&proxy->pool.lists[http_pool_list_index(server, to)]);
 }
 
+static struct http_upstream *older(struct http_upstream *a, struct http_upstream *b)
+{
+	return !a || (b && b->idle_since.us < a->idle_since.us) ? b : a;
+}
+
 /* Returns the oldest connection that the worker has not shared, or NULL. */
 static struct http_upstream *oldest(struct http_pool *p)
 {
-	struct http_upstream *kept = http_pool_oldest(&p->kept);
-	struct http_upstream *recent = http_pool_oldest(&p->recent);
-
-	return !kept || (recent && recent->idle_since.us < kept->idle_since.us) ? recent : kept;
+	return older(http_pool_oldest(&p->kept),
+		older(http_pool_oldest(&p->spare.by_age), http_pool_oldest(&p->surplus.by_age)));
 }
 
 /* Closes the worker's oldest connection, shared or not, if that became idle by the given time. Returns whether
@@ -230,16 +236,32 @@ static void share(struct http_upstream *u)
 
 static void on_handover(struct timer *t)
 {
-	struct http_proxy *proxy = container_of(t, struct http_proxy, pool.handover);
+	struct http_handover *h = container_of(t, struct http_handover, timer);
 	struct http_upstream *u;
 
-	while ((u = http_pool_oldest(&proxy->pool.recent)) != NULL) {
-		struct mono due = mono_add_ms(u->idle_since, HANDOVER_MS);
+	while ((u = http_pool_oldest(&h->by_age)) != NULL) {
+		struct mono due = mono_add_ms(u->idle_since, h->delay_ms);
 
-		if (!mono_reached(loop_now(proxy->loop), due))
-			return loop_set_timer(proxy->loop, t, due);
+		if (!mono_reached(loop_now(u->proxy->loop), due))
+			return loop_set_timer(u->proxy->loop, t, due);
 		share(u);
 	}
+}
+
+static void handover_init(struct http_handover *h, uint32_t delay_ms)
+{
+	list_init(&h->by_age);
+	timer_init(&h->timer, on_handover);
+	h->delay_ms = delay_ms;
+}
+
+/* Returns the handover for a connection that is about to join the list `all`. It becomes the spare if the worker
+ * has no other for the next request to that server. */
+static struct http_handover *choose_handover(const struct http_upstream *u, struct list *all)
+{
+	const struct http_upstream *other = http_pool_newest(all, u->server_id, &u->to);
+
+	return other && !other->refused_client ? &u->proxy->pool.surplus : &u->proxy->pool.spare;
 }
 
 /* Moves a connection from the shared pool to this worker. Returns false if it must be closed. The socket is
@@ -309,15 +331,16 @@ static void reserve_for_refused(struct http_upstream *u, struct http_conn *c, st
 	list_add_tail(all->next, &u->of_server);
 }
 
-static void add_by_age(struct http_upstream *u, bool may_share)
+/* Without a handover, the connection stays with this worker. */
+static void add_by_age(struct http_upstream *u, struct http_handover *h)
 {
 	struct http_pool *p = &u->proxy->pool;
 	struct loop *loop = u->proxy->loop;
 
-	list_add_tail(may_share ? &p->recent : &p->kept, &u->by_age);
+	list_add_tail(h ? &h->by_age : &p->kept, &u->by_age);
 	p->n_idle++;
-	if (may_share && !timer_is_set(&p->handover))
-		loop_set_timer(loop, &p->handover, mono_add_ms(u->idle_since, HANDOVER_MS));
+	if (h && !timer_is_set(&h->timer))
+		loop_set_timer(loop, &h->timer, mono_add_ms(u->idle_since, h->delay_ms));
 	if (!timer_is_set(&p->expiry))
 		loop_set_timer(loop, &p->expiry, mono_add_ms(u->idle_since, IDLE_MS));
 }
@@ -326,6 +349,7 @@ void http_pool_keep(struct http_upstream *u)
 {
 	struct http_proxy *proxy = u->proxy;
 	const struct http_exchange *x = u->exchange;
+	struct http_handover *handover = NULL;
 
 	if (u->is_stream) {
 		http2_upstream_leave(u);
@@ -346,14 +370,18 @@ void http_pool_keep(struct http_upstream *u)
 	u->link.readable = false;
 	make_room(proxy);
 	u->idle_since = loop_now(proxy->loop);
-	if (u->owner)
+	if (u->owner) {
 		u->owner->own = u;
-	else if (u->may_hold_body)
+	} else if (u->may_hold_body) {
 		reserve_for_refused(u, x->conn, idle_list(proxy, u->server_id, &u->to, x));
-	else
-		list_add_tail(idle_list(proxy, u->server_id, &u->to, x), &u->of_server);
-	add_by_age(u, proxy->pool.shared && !u->owner && !u->may_hold_body &&
-			      x->proxy->reuse != REUSE_CLIENT);
+	} else {
+		struct list *all = idle_list(proxy, u->server_id, &u->to, x);
+
+		if (proxy->pool.shared && x->proxy->reuse != REUSE_CLIENT)
+			handover = choose_handover(u, all);
+		list_add_tail(all, &u->of_server);
+	}
+	add_by_age(u, handover);
 }
 
 /* Returns the best idle connection for the request, or NULL. The caller must use it or close it. */
@@ -416,8 +444,11 @@ struct http_upstream *http_pool_take(struct http_proxy *proxy, uint32_t server,
 	struct http_upstream *u;
 
 	while ((u = last_used(proxy, server, to, x)) != NULL) {
+		bool is_adopted =
+			list_is_empty(&u->by_age); /* then its socket has just been tested */
+
 		if (!endpoint_eq(&u->to, to) || is_expired(u) ||
-			(sure && !link_is_idle(&u->link))) {
+			(sure && !is_adopted && !link_is_idle(&u->link))) {
 			http_pool_close(u);
 			continue;
 		}
@@ -499,10 +530,11 @@ struct http_proxy *http_proxy_new(struct dispatcher *dispatcher, struct shared_p
 	proxy->pool.shared_input = (struct watch){.cb = on_shared_input, .fd = -1};
 	proxy->pool.lists =
 		calloc(http_pool_n_lists(proxy->loop->counters->max_servers), sizeof(struct list));
-	list_init(&proxy->pool.recent);
+	handover_init(
+		&proxy->pool.spare, proxy->loop->index < SPARE_WORKERS_MAX ? SPARE_MS : SURPLUS_MS);
+	handover_init(&proxy->pool.surplus, SURPLUS_MS);
 	list_init(&proxy->pool.kept);
 	timer_init(&proxy->pool.expiry, on_expiry);
-	timer_init(&proxy->pool.handover, on_handover);
 	if (proxy->pool.lists && http2_upstreams_init(proxy) && watch_shared(proxy))
 		return proxy;
 	http_proxy_free(proxy);
@@ -518,7 +550,8 @@ void http_proxy_free(struct http_proxy *proxy)
 	accept_poll_free(proxy);
 	poller_remove(proxy->loop->poller, &proxy->pool.shared_input);
 	loop_stop_timer(proxy->loop, &proxy->pool.expiry);
-	loop_stop_timer(proxy->loop, &proxy->pool.handover);
+	loop_stop_timer(proxy->loop, &proxy->pool.spare.timer);
+	loop_stop_timer(proxy->loop, &proxy->pool.surplus.timer);
 	free(proxy->pool.lists);
 	free(proxy);
 }

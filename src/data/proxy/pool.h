@@ -1,5 +1,5 @@
 /* HTTP/1.1 connections to servers, and the worker's pool of idle ones. With several workers, a connection that
- * any client may use moves on to shared_pool.h after a few milliseconds. */
+ * any client may use moves on to shared_pool.h after a short delay. */
 #ifndef DATA_PROXY_POOL_H
 #define DATA_PROXY_POOL_H
 
@@ -11,7 +11,7 @@
 /* The server side of an exchange: a connection or an HTTP/2 stream. */
 struct http_upstream {
 	struct list of_server; /* while idle without an owner: in idle_list(), newest last */
-	struct list by_age; /* while idle: in pool->recent or pool->kept, or in the shared pool */
+	struct list by_age;    /* while idle: in a list by age of its worker or the shared pool */
 	struct http_proxy *proxy;
 	struct link link;
 	struct http_exchange *exchange;	  /* NULL: idle */

@@ -5,7 +5,9 @@
 #include "data/proxy/pool.h"
 #include "data/proxy/relay_internal.h"
 
-enum { STEPS_PER_ITERATION = 32 }; /* relay steps of one exchange before others run */
+/* One exchange lets others run after this many steps, or after this much input that it had to parse or compress.
+ * Such input can cost a hundred times as much as a copy. Two large reads reach the limit. */
+enum { STEPS_PER_ITERATION = 32, CONVERTED_PER_ITERATION = 120 << 10 };
 
 /* Sends a TCP ACK at once for a partial response. A server that uses Nagle's algorithm holds back the
  * rest until then, and a delayed ACK would take 40 ms. */
@@ -98,7 +100,11 @@ static enum http_relay_state step(struct http_exchange *x)
 
 enum http_relay_state http_relay_run(struct http_exchange *x)
 {
+	struct http_proxy *proxy;
+
 	BUG_ON(!x->proxy->upstream);
+	proxy = x->proxy->upstream->proxy;
+	proxy->converted = 0;
 	for (unsigned n = 0; n < STEPS_PER_ITERATION; n++) {
 		enum http_relay_state state;
 
@@ -108,6 +114,9 @@ enum http_relay_state http_relay_run(struct http_exchange *x)
 			return state;
 		if (!x->moved)
 			return wait_for_edges(x);
+		/* A subrequest that yields would wait for a timer. */
+		if (proxy->converted >= CONVERTED_PER_ITERATION && x->is_request)
+			break;
 	}
 	return HTTP_RELAY_YIELD;
 }

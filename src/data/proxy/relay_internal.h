@@ -3,6 +3,7 @@
 #define DATA_PROXY_RELAY_INTERNAL_H
 
 #include "data/proxy/context.h"
+#include "data/proxy/pool.h"
 #include "data/proxy/relay.h"
 
 enum {
@@ -38,6 +39,12 @@ static inline void http_relay_note_progress(struct http_exchange *x)
 {
 	x->moved = true;
 	x->active = loop_now(x->conn->loop);
+}
+
+/* Counts chunked or compressed input, which shortens the exchange's turn. */
+static inline void http_relay_note_converted(struct http_exchange *x, size_t n)
+{
+	x->proxy->upstream->proxy->converted += n;
 }
 
 static inline enum http_relay_state http_relay_failed(

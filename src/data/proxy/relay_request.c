@@ -66,6 +66,8 @@ static enum http_relay_state move_body(struct http_exchange *x)
 	to->end += (uint32_t)n;
 	http_buffer_take(http_relay_pool(x), x->in, held - in.n);
 	note_body(x, held - in.n);
+	if (x->request_body.kind == HTTP_BODY_CHUNKED)
+		http_relay_note_converted(x, held - in.n);
 	if (n > 0 || held > in.n)
 		http_relay_note_progress(x);
 	if (x->chain && x->request.body.kind != HTTP_BODY_LENGTH &&

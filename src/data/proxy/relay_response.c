@@ -21,6 +21,10 @@
 
 enum {
 	REPLY_CHUNK = 32768, /* bytes per body read: two full TLS records */
+	/* A read beyond this size marks a chunked or compressed response as long, as REPLY_CHUNK does in
+	 * is_bulk(). It is lower because such reads leave room for framing, and so never reach REPLY_CHUNK for a slow
+	 * client. It is above the size of a first read, which may hold a whole response. */
+	LARGE_READ = 24576,
 	PASSED_WHOLE = 4096, /* fewer bytes are copied to a smaller buffer */
 };
 
@@ -75,7 +79,7 @@ static ssize_t read_server(struct http_exchange *x)
 	if (n > 0) {
 		u->in->end += (uint32_t)n;
 		x->proxy->fills_reads = n >= HTTP_RELAY_CHUNK || (size_t)n == room;
-		if (n > REPLY_CHUNK * 3 / 4) /* see is_bulk() */
+		if (n > LARGE_READ)
 			link_limit_unread(&u->link);
 	} else if (http_buffer_held(u->in).n == 0) {
 		http_buffer_drop(http_relay_pool(x), &u->in);
@@ -124,6 +128,8 @@ static enum http_relay_state move_reply(struct http_exchange *x)
 	if (http_buffer_held(x->out).n == 0)
 		http_buffer_drop(http_relay_pool(x), &x->out);
 	http_buffer_take(http_relay_pool(x), &u->in, held - in.n);
+	if (x->response_body.kind == HTTP_BODY_CHUNKED)
+		http_relay_note_converted(x, held - in.n);
 	if (held > in.n)
 		http_relay_note_progress(x);
 	x->has_broken_body = x->response_body.error != NULL;
@@ -537,7 +543,13 @@ static enum http_relay_state feed_filter(struct http_exchange *x)
 
 static enum http_relay_state read_filtered(struct http_exchange *x)
 {
-	switch (x->body_filter->run(x->body_filter, &x->proxy->upstream->in)) {
+	struct http_buffer **in = &x->proxy->upstream->in;
+	size_t held = http_buffer_held(*in).n;
+	enum http_filter_result result = x->body_filter->run(x->body_filter, in);
+
+	if (x->moved) /* a filter that only compares its input with a copy does not set this */
+		http_relay_note_converted(x, held - http_buffer_held(*in).n);
+	switch (result) {
 	case HTTP_FILTER_OUT:
 	case HTTP_FILTER_DONE:
 		http_relay_note_progress(x);

@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 
 /* `n` is written under the lock, and may be read without it. */
 struct counted_list {
@@ -54,13 +55,28 @@ static void link_by_age(struct list *all, struct http_upstream *u)
 	list_add_tail(next, &u->by_age);
 }
 
+/* The caller holds the lock, and calls unregister() after releasing it. */
 static void take_out(struct shared_pool *pool, struct http_upstream *u)
 {
 	list_del(&u->of_server);
 	list_del(&u->by_age);
 	server_list(pool, u)->n--;
 	age_list(pool, u)->n--;
-	link_unwatch(&u->link, pool->poller);
+	poller_forget(pool->poller, &u->link.watch);
+}
+
+/* Needs no lock: the poller ignores the events of a socket that it has forgotten, and only the new owner can
+ * close that socket or add it again. */
+static void unregister(const struct shared_pool *pool, const struct http_upstream *u)
+{
+	if (u)
+		epoll_ctl(shared_pool_fd(pool), EPOLL_CTL_DEL, u->link.watch.fd, NULL);
+}
+
+static void unregister_all(const struct shared_pool *pool, struct list *taken)
+{
+	list_for_each (it, taken)
+		unregister(pool, container_of(it, struct http_upstream, of_server));
 }
 
 static void on_input(struct watch *watch, unsigned edges)
@@ -113,6 +129,7 @@ struct http_upstream *shared_pool_take(
 	if (u)
 		take_out(pool, u);
 	pthread_mutex_unlock(&pool->lock);
+	unregister(pool, u);
 	return u;
 }
 
@@ -130,6 +147,7 @@ struct http_upstream *shared_pool_take_oldest(
 	else
 		u = NULL;
 	pthread_mutex_unlock(&pool->lock);
+	unregister(pool, u);
 	return u;
 }
 
@@ -158,6 +176,7 @@ void shared_pool_take_all(struct shared_pool *pool, uint32_t server, struct list
 			list_add_tail(ret, &u->of_server);
 		}
 	pthread_mutex_unlock(&pool->lock);
+	unregister_all(pool, ret);
 }
 
 void shared_pool_take_readable(struct shared_pool *pool, struct list *ret)
@@ -172,6 +191,7 @@ void shared_pool_take_readable(struct shared_pool *pool, struct list *ret)
 		pool->readable = NULL;
 		pthread_mutex_unlock(&pool->lock);
 	} while (n > 0);
+	unregister_all(pool, ret);
 }
 
 struct shared_pool *shared_pool_new(unsigned n_workers, uint32_t max_servers)

@@ -35,7 +35,7 @@ struct http_upstream *shared_pool_take_oldest(
 /* Returns when a worker's oldest connection became idle, or MONO_NEVER. */
 struct mono shared_pool_oldest_since(struct shared_pool *pool, unsigned worker);
 
-/* Takes the connections to one server, or to all with UINT32_MAX. Adds their `of_server` to the list. */
+/* Takes the connections to one server, or to all with UINT32_MAX. Adds their `of_server` to an empty list. */
 void shared_pool_take_all(struct shared_pool *pool, uint32_t server, struct list *ret);
 
 /* Likewise takes those on which the server has sent something or closed. */

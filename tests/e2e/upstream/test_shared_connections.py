@@ -59,11 +59,17 @@ class Handler(http.server.BaseHTTPRequestHandler):
     do_GET = do_POST = serve
 
 
-def settings(site, port=80, scheme="http", name=HOST, backend="", workers=16):
+@pytest.fixture(autouse=True)
+def clock(site):
+    site.clock = Clock(site.folder)
+    return site.clock
+
+
+def settings(site, port=80, scheme="http", name=HOST, backend="", workers=16, prefix=()):
     pem = site.authority.folder / "aegis-01"
     tls = f'tls = {{ ca = "{site.authority.pem}"; server_name = "{name}"; }};' if scheme == "https" else ""
     return dict(
-        workers=workers, health='type = "none";',
+        prefix=(*prefix, *site.clock.prefix()), workers=workers, health='type = "none";',
         backend=f'}}, {{ name = "app"; health = "off"; {tls} {backend}'
                 f'servers = ( {{ name = "one"; address = "{SERVER}:{port}"; }} );',
         listeners=f""",
@@ -79,15 +85,19 @@ def start_server(site, scheme="http", port=80):
     return site.others[-1]
 
 
-def start(site, scheme="http", prefix=(), **changes):
+def start(site, scheme="http", **changes):
     app = start_server(site, scheme)
-    site.start_balancer(prefix=prefix, **settings(site, scheme=scheme, **changes))
+    site.start_balancer(**settings(site, scheme=scheme, **changes))
     return app
 
 
-def settle(site):
-    """Waits until the workers have shared their idle connections. `show sess` takes each through its loop."""
+def settle(site, skipped_s=1):
+    """Waits until the workers have shared their idle connections. `show sess` takes each through its loop.
+
+    With skipped_s=0, each worker may still have its spare connection.
+    """
     site.balancer.ask("show sess")
+    site.clock.skip(skipped_s)
     time.sleep(0.03)
     site.balancer.ask("show sess; show sess")
 
@@ -156,8 +166,8 @@ def test_one_visitor_does_not_take_all_of_apaches_processes(site):
                 browser.flush()
                 browser.until(lambda: sum(m.ended for m in browser.streams.values()) == 30)
                 assert {(m.status, bytes(m.body)) for m in browser.streams.values()} == {("200", b"script")}
-            settle(site)
-            assert 1 <= held(site) <= 30
+            settle(site, skipped_s=0)
+            assert 1 <= held(site) <= 30 + 7  # each other worker may have a spare
 
 
 @both_schemes
@@ -206,9 +216,8 @@ def test_connection_serves_only_the_name_of_its_handshake(site):
     assert [visit(site, headers={"Host": f"{name}.{HOST}"}) for name in "abc" * 4] == [0, 1, 2] * 4
 
 
-def test_keep_alive_timeout_and_idle_timeout_apply(site):
-    clock = Clock(site.folder)
-    app = start(site, prefix=clock.prefix())
+def test_keep_alive_timeout_and_idle_timeout_apply(site, clock):
+    app = start(site)
     assert visit(site, headers={"X-Timeout": "10"}) == 0
     clock.skip(10)
     assert visit(site) == 1
@@ -218,9 +227,8 @@ def test_keep_alive_timeout_and_idle_timeout_apply(site):
     wait_held(site, 0)
 
 
-def test_post_replaces_a_connection_that_the_server_may_be_closing(site):
-    clock = Clock(site.folder)
-    start(site, prefix=clock.prefix())
+def test_post_replaces_a_connection_that_the_server_may_be_closing(site, clock):
+    start(site)
     unannounced = {"X-Timeout": "unknown"}
     assert visit(site, headers=unannounced) == 0
     clock.skip(2)

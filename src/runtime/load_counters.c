@@ -248,6 +248,13 @@ void load_leave_queue(struct load *load, uint32_t backend)
 	atomic_fetch_sub_explicit(&load->queued[backend], 1, memory_order_relaxed);
 }
 
+uint32_t load_release_share(const struct load *load, uint32_t backend, uint32_t waiting)
+{
+	uint32_t all = atomic_load_explicit(&load->queued[backend], memory_order_relaxed);
+
+	return all > waiting ? (RELEASE_BATCH * waiting + all - 1) / all : RELEASE_BATCH;
+}
+
 /* The value holds the time at which the next batch may begin, and below that the size of the current one. */
 bool load_take_release(struct load *load, uint32_t backend, struct mono now)
 {

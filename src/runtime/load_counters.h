@@ -123,6 +123,9 @@ static inline uint32_t load_server_queue(const struct load *load, uint32_t serve
 bool load_enter_queue(struct load *load, uint32_t backend, uint32_t max);
 void load_leave_queue(struct load *load, uint32_t backend);
 
+/* Returns the part of a batch that is due to a worker which has this many of the backend's waiting requests. */
+uint32_t load_release_share(const struct load *load, uint32_t backend, uint32_t waiting);
+
 /* Tests whether one more of the requests that waited for a backend's restart may be released now, and
  * counts it. */
 bool load_take_release(struct load *load, uint32_t backend, struct mono now);

@@ -298,13 +298,17 @@ static void serve(struct dispatcher *dispatcher, struct dispatch_queue *q)
 }
 
 /* Resumes each request that waits for a restart once per snapshot. After the outage, all workers
- * together release them in batches. */
+ * together release them in batches, unless there is no server to protect. */
 static void serve_restart(struct dispatcher *dispatcher, size_t slot)
 {
 	const struct snapshot *v = loop_snapshot(dispatcher->loop);
 	struct dispatch_queue *q = &dispatcher->queues[slot];
 	struct mono now = loop_now(dispatcher->loop);
-	bool is_paced = v->backends[slot].restart != RESTART_WAITING;
+	const struct snapshot_backend *b = &v->backends[slot];
+	bool is_paced =
+		b->restart == RESTART_NONE || (b->restart == RESTART_EXPIRED && b->n_servers > 0);
+	struct load *load = dispatcher->loop->load;
+	uint32_t share = load_release_share(load, (uint32_t)slot, q->n_restart);
 	struct backlog_entry *e;
 
 	if (q->seen_snapshot == v->number || !mono_reached(now, q->next_review))
@@ -316,7 +320,7 @@ static void serve_restart(struct dispatcher *dispatcher, size_t slot)
 
 		if (!d->awaits_restart || d->choice.snapshot_number == v->number)
 			continue;
-		if (is_paced && !load_take_release(dispatcher->loop->load, (uint32_t)slot, now))
+		if (is_paced && (share-- == 0 || !load_take_release(load, (uint32_t)slot, now)))
 			return;
 		d->choice.snapshot_number = v->number;
 		d->may_select = true;

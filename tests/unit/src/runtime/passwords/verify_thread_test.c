@@ -54,6 +54,8 @@ static void on_results(struct mail *batch, void *arg)
 static void begin(void)
 {
 	cr_assert_geq(sodium_init(), 0);
+	/* The sanitizers define crypt_r() themselves, so only this call keeps libcrypt linked. */
+	cr_assert_neq(crypt_checksalt(HASH), CRYPT_SALT_INVALID);
 	verifier = verifier_new();
 	throttle = sources_new(4096);
 	now = mono_now();

@@ -60,7 +60,8 @@ static void check_middleware(
 {
 	check_file(m->auth.file, report);
 	for (size_t i = 0; i < m->n_error_pages; i++)
-		check_file(m->error_pages[i].file, report);
+		if (!m->error_pages[i].unreadable) /* a problem reports it */
+			check_file(m->error_pages[i].file, report);
 }
 
 static void check_alert_target(

@@ -4,6 +4,7 @@
 #include "config/schema/listener.h"
 #include "config/shared/source.h"
 #include "config/value.h"
+#include "http/path.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -23,14 +24,15 @@ static void read_statuses(struct config_reader *r, const config_setting_t *s, vo
 		config_error_found(r, s, STATUS_EXPECTED);
 }
 
-/* Returns the contents of a file that this configuration has loaded, or a NULL span. */
-static struct span loaded_file(const struct config *c, const char *path)
+/* Returns the page for which this configuration has read a file, or has failed to. `c` may be NULL. */
+static const struct config_error_page *page_of_file(const struct config *c, const char *path)
 {
-	for (const struct config_middleware *m = c->middleware; m; m = m->next)
-		for (size_t i = 0; i < m->n_error_pages; i++)
-			if (m->error_pages[i].body.p && text_eq(m->error_pages[i].file, path))
-				return m->error_pages[i].body;
-	return span_of(NULL, 0);
+	for (const struct config_middleware *m = c ? c->middleware : NULL; m; m = m->next)
+		for (const struct config_error_page *p = m->error_pages;
+			p < m->error_pages + m->n_error_pages; p++)
+			if ((p->body.p || p->unreadable) && text_eq(p->file, path))
+				return p;
+	return NULL;
 }
 
 /* Returns NULL, or the cause of the failure. */
@@ -60,12 +62,35 @@ static void read_shared_file(struct config_reader *r, const config_setting_t *s,
 		*ret = file->data;
 }
 
+static bool is_in_served_folder(const struct config *c, const char *path)
+{
+	for (const struct config_backend *b = c->backends; b < c->backends + c->n_backends; b++)
+		if (b->files && b->files->root &&
+			http_path_is_under(span_str(path), span_str(b->files->root)))
+			return true;
+	return false;
+}
+
+/* A check and a reload refuse a new fault, unless the file comes and goes with a site's deploys. */
+static void reject_file(struct config_reader *r, const config_setting_t *s,
+	struct config_error_page *page, const char *why)
+{
+	const struct config_error_page *running = page_of_file(r->running, page->file);
+
+	if (!r->must_serve && !(running && running->unreadable) &&
+		!is_in_served_folder(r->config, page->file))
+		return config_error_why(r, s, why, FILE_EXPECTED);
+	config_warning_unlisted(
+		r, s, "%s: %s; the page is not used until a reload finds it", page->file, why);
+	page->unreadable = arena_strdup(r->arena, why);
+}
+
 /* Reads `file` into the struct config_error_page at `to`. */
 static void read_file(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	struct config_error_page *page = to;
-	struct span running = {0};
-	const char *why = NULL;
+	const struct config_error_page *known;
+	const char *why;
 
 	if (config_is_shared(r, s))
 		read_shared_file(r, s, &page->body);
@@ -73,18 +98,23 @@ static void read_file(struct config_reader *r, const config_setting_t *s, void *
 		config_read_path(r, s, PATH_MAX - 1, FILE_EXPECTED, &page->file);
 	if (!page->file)
 		return;
-	page->body = loaded_file(r->config, page->file);
-	if (page->body.p)
+	known = page_of_file(r->config, page->file);
+	if (known) {
+		page->body = known->body;
+		page->unreadable = known->unreadable;
 		return;
-	if (r->certs) /* a discovery reload does not read files again */
-		running = loaded_file(r->running, page->file);
-	if (running.p)
+	}
+	/* A discovery reload does not read files again. */
+	known = r->certs ? page_of_file(r->running, page->file) : NULL;
+	if (known && known->body.p) {
 		page->body = span_of(
-			memcpy(arena_alloc(r->arena, running.n), running.p, running.n), running.n);
-	else
-		why = load_file(r->arena, page->file, &page->body);
+			memcpy(arena_alloc(r->arena, known->body.n), known->body.p, known->body.n),
+			known->body.n);
+		return;
+	}
+	why = known ? known->unreadable : load_file(r->arena, page->file, &page->body);
 	if (why)
-		config_error_why(r, s, why, FILE_EXPECTED);
+		reject_file(r, s, page, why);
 }
 
 static void read_body(struct config_reader *r, const config_setting_t *s, void *to)
@@ -154,7 +184,7 @@ static void read_page(struct config_reader *r, const config_setting_t *s, void *
 	else if (page->path && !has(s, "backend"))
 		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, "backend"),
 			"path needs a backend");
-	else if (has(s, "type") && !page->body.p)
+	else if (has(s, "type") && !has(s, "file") && !has(s, "body"))
 		config_error_as(r, CONFIG_ERROR, s, config_example(r, s, "file"),
 			"type needs a file or a body");
 	else if (page->redirect && has(s, "status"))
@@ -176,6 +206,8 @@ static void explain(const struct config_middleware *m, const struct config_expla
 				out->config->backends[page->backend].name);
 		else if (page->redirect)
 			fprintf(out->file, ": redirect %u\n", page->status);
+		else if (page->unreadable)
+			fprintf(out->file, ": skipped, because %s cannot be read\n", page->file);
 		else
 			fprintf(out->file, ": %s\n", page->file ? page->file : "a fixed page");
 	}

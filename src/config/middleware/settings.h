@@ -52,13 +52,14 @@ struct config_forward_auth {
 	uint64_t timeout_ms;
 };
 
-/* Exactly one of body, redirect and path is set. */
+/* Exactly one of body, unreadable, redirect and path is set. */
 struct config_error_page {
 	const struct config_status_range *statuses;
 	size_t n_statuses;
 	uint16_t status; /* 0: unchanged */
 	const char *file, *type;
 	struct span body;
+	const char *unreadable; /* why `file` has not loaded; the entry is then skipped */
 	const struct config_template *redirect;
 	const struct config_template *path; /* requested from `backend` */
 	int backend;

@@ -33,7 +33,7 @@ static const struct config_error_page *find_page(
 	for (size_t i = 0; i < m->n_error_pages; i++) {
 		const struct config_error_page *page = &m->error_pages[i];
 
-		if (page->local_only && response->upstream)
+		if (page->unreadable || (page->local_only && response->upstream))
 			continue;
 		for (size_t k = 0; k < page->n_statuses; k++)
 			if (response->status >= page->statuses[k].from &&

@@ -73,6 +73,37 @@ def test_a_download_survives_sigterm_to_all_processes(node):
     await_exit(*processes)
 
 
+# --- error pages ---
+
+def error_page(path):
+    return f'error_pages = ( {{ statuses = [404, 503]; file = "{path}"; type = "text/plain"; }} );'
+
+
+def body_of(node, path):
+    with node.request(path) as response:
+        return response.status, response.read()
+
+
+def test_an_error_page_in_an_absent_folder_stops_no_start_and_no_reload(node):
+    late = node.folder / "late"
+    node.start(routes=route(late, keys=error_page(late / "sorry.html")))
+    assert node.get(name="other") == "other" and body_of(node, "/") == (503, b"503 Service Unavailable\n")
+    node.await_problem("error_page_unreadable", f"{late}/sorry.html", "reload")
+    assert subprocess.run([node.program, "-c", "-f", node.conf]).returncode == 0
+    assert "is not used until" in node.ask("reload") and "reload_refused" not in node.problems()
+    (make_folder(late) / "sorry.html").write_text("sorry")
+    node.reload()
+    assert body_of(node, "/nothing") == (404, b"sorry") and "error_page_unreadable" not in node.problems()
+
+
+def test_a_missing_error_page_elsewhere_stops_a_check_but_no_start(node):
+    node.start(routes=route(node.www, keys=error_page(node.folder / "sorry.html")))
+    assert body_of(node, "/nothing") == (404, b"404 Not Found\n") and "error_page_unreadable" in node.problems()
+    assert subprocess.run([node.program, "-c", "-f", node.conf]).returncode == 78
+    node.upgrade()
+    assert node.get() == "hello"
+
+
 # --- reloads between servers and files ---
 
 @pytest.fixture

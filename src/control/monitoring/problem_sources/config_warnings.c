@@ -4,6 +4,7 @@
 
 #include "base/redact.h"
 #include "config/advice/advice.h"
+#include "config/middleware/settings.h"
 #include "config/reader/errors.h"
 #include "config/users.h"
 #include "control/backends/servers/servers.h"
@@ -21,6 +22,9 @@ PROBLEM_KIND(config_warning, PROBLEM_NOTICE,
 	"intended.",
 	"Change the line that the text names, and reload. `aegislb -c` prints all warnings.",
 	.no_alert = true);
+PROBLEM_KIND(error_page_unreadable, PROBLEM_WARNING,
+	"A file of `error_pages` could not be read, so visitors get the original errors.",
+	"Create the file, or correct its path, and reload.");
 
 struct listing {
 	const struct config *config;
@@ -105,6 +109,18 @@ static void add_missing_sources(struct listing *l)
 	}
 }
 
+/* Many sites can share a file, so only the first is named. */
+static void report_error_pages(const struct config *c, struct problems *list)
+{
+	for (const struct config_middleware *m = c->middleware; m; m = m->next)
+		for (size_t i = 0; i < m->n_error_pages; i++)
+			if (m->error_pages[i].unreadable)
+				return problems_add(list, &problem_error_page_unreadable, NULL,
+					"the error page %s is not used (%s): create it, or correct "
+					"error_pages, and reload",
+					m->error_pages[i].file, m->error_pages[i].unreadable);
+}
+
 static size_t beyond_limit(size_t n)
 {
 	return n > CONFIG_LISTED_MAX ? n - CONFIG_LISTED_MAX : 0;
@@ -115,6 +131,7 @@ void problems_of_config_warnings(const struct subsystems *deps, struct problems 
 	struct listing l = {.config = deps->process->config, .list = list};
 	size_t n_more;
 
+	report_error_pages(l.config, list);
 	if (list->for_alerts)
 		return;
 	add_stored(&l, deps);

@@ -58,9 +58,20 @@ struct paths_folder_fault paths_folder_fault(int error)
 		return (struct paths_folder_fault){
 			"a link leads through a directory that not everyone may enter",
 			"write the link's target in `files`, or move the target to /srv"};
-	case ENOEXEC:
+	case PATHS_HELPER_MISSING:
 		return (struct paths_folder_fault){
 			"the program aegislb-files cannot be started", "install aegislb again"};
+	case PATHS_HELPER_ENDS:
+		return (struct paths_folder_fault){"the program aegislb-files ends as it starts",
+			"install aegislb again, and check that the unit or container lets a "
+			"process confine itself with Landlock and seccomp"};
+	case PATHS_HELPER_HANGS:
+		return (struct paths_folder_fault){"the process aegislb-files does not respond",
+			"check the folder's disk or mount, and the mounts within it"};
+	case EMFILE:
+	case ENFILE:
+		return (struct paths_folder_fault){
+			"no file descriptor is left", "raise LimitNOFILE="};
 	case ETIMEDOUT:
 		return (struct paths_folder_fault){
 			"the folder's storage does not respond", "check its disk or mount"};

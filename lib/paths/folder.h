@@ -2,6 +2,7 @@
 #ifndef PATHS_FOLDER_H
 #define PATHS_FOLDER_H
 
+#include <errno.h>
 #include <linux/limits.h>
 
 /* Follows the links in an absolute, normalized path, and writes where they lead. Returns an O_PATH
@@ -16,8 +17,10 @@ struct paths_folder_fault {
 	const char *cause, *cure;
 };
 
-/* Describes a positive errno of that function. ENOEXEC stands for a missing aegislb-files, and ETIMEDOUT
- * for storage that hangs. */
+/* The faults of aegislb-files travel as errnos that no path causes. */
+enum { PATHS_HELPER_MISSING = ENOEXEC, PATHS_HELPER_ENDS = ECHILD, PATHS_HELPER_HANGS = ETIME };
+
+/* Describes one of those, or a positive errno of that function. ETIMEDOUT stands for storage that hangs. */
 struct paths_folder_fault paths_folder_fault(int error);
 
 #endif

@@ -1,28 +1,32 @@
 /*
  * Connects the serving process to the aegislb-files of a folder (doc/internals/static-files.md).
  *
- * Storage can hang, so at most one thread works for a folder. Other requests join the folder's queue, and
- * leave their threads free. `lock` protects the list of folders, the queues and `has_thread`. A folder's
- * helper belongs to its thread while there is one, and otherwise to the lock.
+ * Storage can hang, so one thread at a time owns a folder. Other requests join the folder's queue, and leave
+ * their threads free. `lock` protects the list of folders, and the members that struct folder marks so.
  */
 #include "config-build.h"
 
-#include "base/spawn.h"
-#include "base/thread_start.h"
+#include "base/fnv.h"
+#include "base/mono.h"
+#include "keeper/folder_helper.h"
 #include "keeper/requests.h"
 #include "paths/folder.h"
 #include "sandbox/landlock.h"
-#include "sandbox/sanitizer.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
-#include <semaphore.h>
+#include <pthread.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
+
+enum {
+	GAP_MS = 1000,	 /* connections wait this long for a folder that a deploy has moved away */
+	STUCK_MS = 1000, /* in opening the folder, before another thread may take over */
+	START_MS = 200,	 /* a helper that cannot start has exited by then */
+	RETRY_MS = 25,	 /* while connections wait */
+	FORGET_MS = 60000, /* without a request, before a folder's fault is forgotten */
+};
 
 struct waiting {
 	struct list node;
@@ -31,22 +35,36 @@ struct waiting {
 };
 
 struct folder {
+	/* Under the lock */
 	struct list node, queue;
-	bool has_thread;
-	struct {
-		int socket; /* -1: there is no helper */
-		struct stat root;
-	} helper;
+	unsigned n_threads; /* that refer to it */
+	unsigned turn;	    /* grows with each new owner */
+	bool has_owner, is_link_being_read;
+	struct mono asked_at;
+	struct mono opening_since; /* 0: the owner is not waiting for the folder's storage */
+	uint64_t link;		   /* first_link(), as of then */
+
+	/* The owner's, and under the lock while there is none */
+	struct list batch;
+	struct folder_helper *helper; /* NULL: none */
+	struct stat root;	      /* that the helper serves */
+	struct mono missing_since;    /* 0: it exists */
+
 	char path[];
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct list folders = {&folders, &folders}; /* those with a thread or a helper */
-static bool has_landlock;
+static struct list folders = {&folders, &folders}; /* those with a thread, a helper or a fault */
+static int landlock_error;
 
 static void test_landlock(void)
 {
-	has_landlock = landlock_is_usable();
+	landlock_error = landlock_try();
+}
+
+static bool has_passed(struct mono since, unsigned ms)
+{
+	return mono_reached(mono_now(), mono_add_ms(since, ms));
 }
 
 static bool has_left(int peer)
@@ -63,128 +81,136 @@ static void waiting_free(struct waiting *w)
 
 /* --- helpers --- */
 
-/* The helper finishes its downloads, and then exits. */
-static void dismiss_helper(struct folder *f)
+static bool helper_is(const struct folder *f, enum folder_helper_state state)
 {
-	if (f->helper.socket >= 0)
-		close(f->helper.socket);
-	f->helper.socket = -1;
+	return f->helper && folder_helper_state(f->helper) == state;
 }
 
-/* Frees a folder that has neither a thread nor a running helper. Call it with the lock. */
+static void dismiss_helper(struct folder *f)
+{
+	folder_helper_dismiss(f->helper);
+	f->helper = NULL;
+}
+
+/* Call it with the lock. */
 static void free_if_unused(struct folder *f)
 {
-	if (f->has_thread || (f->helper.socket >= 0 && !has_left(f->helper.socket)))
+	if (f->n_threads > 0 || helper_is(f, FOLDER_HELPER_RUNNING))
+		return;
+	if ((f->missing_since.us || helper_is(f, FOLDER_HELPER_FAILED)) &&
+		!has_passed(f->asked_at, FORGET_MS))
 		return;
 	dismiss_helper(f);
 	list_del(&f->node);
 	free(f);
 }
 
-struct launch {
-	const char *argv[4];
-	int streams[3], error;
-	sem_t done;
-};
-
-/* The kernel kills a helper when the thread that started it ends, so that thread stays until the exit. */
-static void *run_helper(void *arg)
+static void on_helper_exit(void)
 {
-	struct launch *l = arg;
-	pid_t pid;
-	int error = spawn_program(
-		(char *const *)(uintptr_t)l->argv, (char *const[]){NULL}, l->streams, &pid);
-
-	l->error = error == ENOENT || error == EACCES ? ENOEXEC : error;
-	sem_post(&l->done);
-	if (error)
-		return NULL;
-	waitpid(pid, NULL, 0);
 	pthread_mutex_lock(&lock);
 	list_for_each_safe (it, &folders)
 		free_if_unused(container_of(it, struct folder, node));
 	pthread_mutex_unlock(&lock);
-	return NULL;
 }
 
 /* Returns 0 or a negative errno. */
-static int start_helper(const struct keeper *k, struct folder *f, int root)
+static int replace_helper(const struct keeper *k, struct folder *f, int root)
 {
-	struct launch l = {
-		.argv = {k->files_program, f->path, has_landlock ? "landlock" : "no-landlock"},
-		.streams = {-1, root, SANITIZER_REPORTS_TO}};
-	int ends[2], error = fdpass_pair(ends);
-	pthread_t thread;
-
-	if (error)
-		return error;
-	l.streams[0] = ends[1];
-	sem_init(&l.done, 0, 0);
-	error = thread_start(&thread, run_helper, &l);
-	if (!error) {
-		pthread_detach(thread);
-		while (sem_wait(&l.done) < 0)
-			continue;
-		error = l.error;
-	}
-	sem_destroy(&l.done);
-	close(ends[1]);
-	if (error)
-		close(ends[0]);
-	else
-		f->helper.socket = ends[0];
-	return -error;
+	dismiss_helper(f);
+	return folder_helper_start(&(struct folder_helper_setup){k->files_program, f->path, root,
+					   landlock_error == 0, on_helper_exit},
+		&f->helper);
 }
 
-/* Returns the serving process's end of a new connection, or a negative errno. */
+/* Tells a helper that has crashed once from one that cannot run. Returns 0 or a negative errno. */
+static int retry_failed_helper(const struct keeper *k, struct folder *f, int root)
+{
+	int error;
+
+	if (!helper_is(f, FOLDER_HELPER_FAILED))
+		return 0;
+	error = replace_helper(k, f, root);
+	return !error && folder_helper_await_exit(f->helper, START_MS) ? -PATHS_HELPER_ENDS : error;
+}
+
 static int connect_to_helper(const struct keeper *k, struct folder *f, int root)
 {
-	int ends[2], error = -EPIPE;
+	int result = f->helper ? folder_helper_connect(f->helper) : -EPIPE;
 
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) < 0)
-		return -errno;
-	if (f->helper.socket >= 0)
-		error = fdpass_send(f->helper.socket, "", 1, &ends[1], 1);
-	if (error == -EPIPE || error == -ECONNRESET) { /* it has exited, or is about to */
-		dismiss_helper(f);
-		error = start_helper(k, f, root);
-		if (!error)
-			error = fdpass_send(f->helper.socket, "", 1, &ends[1], 1);
-	}
-	close(ends[1]);
-	if (error)
-		close(ends[0]);
-	return error ? error : ends[0];
+	if (result != -EPIPE)
+		return result;
+	result = replace_helper(k, f, root);
+	if (result == 0)
+		result = folder_helper_connect(f->helper);
+	return result == -EPIPE ? -PATHS_HELPER_ENDS : result;
 }
 
-/* --- a folder's thread --- */
-
-/* Returns the folder that the path leads to now, or a negative errno. A helper of another one is dismissed. */
-static int open_root(struct folder *f)
+static int test_helper(const struct keeper *k, struct folder *f)
 {
-	char real[PATH_MAX];
-	int root = paths_folder_open(f->path, real);
-	struct stat st = {0};
-
-	if (root < 0 || fstat(root, &st) < 0 || st.st_dev != f->helper.root.st_dev ||
-		st.st_ino != f->helper.root.st_ino)
-		dismiss_helper(f);
-	f->helper.root = st;
-	return root;
+	if (access(k->files_program, X_OK) < 0)
+		return -PATHS_HELPER_MISSING;
+	if (f->helper && folder_helper_hangs(f->helper))
+		return -PATHS_HELPER_HANGS;
+	return landlock_error;
 }
 
-static void reply(struct keeper *k, struct folder *f, int root, const struct waiting *w)
+/* --- a folder's owner --- */
+
+/* Hashes the target of the first symbolic link in a path, without touching the storage that it leads to. */
+static uint64_t first_link(const char *path)
+{
+	char start[PATH_MAX], target[PATH_MAX];
+	ssize_t n = 0;
+
+	for (size_t end = 0; path[end] && n <= 0;) {
+		end += 1 + strcspn(path + end + 1, "/");
+		*(char *)mempcpy(start, path, end) = '\0';
+		n = readlink(start, target, sizeof(target));
+	}
+	return n > 0 ? fnv64(FNV64_START, span_of(target, (size_t)n)) : 0;
+}
+
+/* Returns false if the request must wait. `root` is the folder or a negative errno. */
+static bool reply(struct keeper *k, struct folder *f, int root, const struct waiting *w)
 {
 	struct keeper_call call = {.keeper = k, .socket = w->call, .reply_fd = -1};
+	bool connects = w->use == KEEPER_FOLDER_CONNECT;
 	int result = root;
 
-	if (root >= 0 && w->use == KEEPER_FOLDER_CONNECT)
-		result = keeper_pass(&call, connect_to_helper(k, f, root));
-	else if (root >= 0 && access(k->files_program, X_OK) < 0)
-		result = -ENOEXEC;
-	else if (root >= 0)
-		result = has_landlock ? 0 : KEEPER_FOLDER_LACKS_LANDLOCK;
+	if (connects && root == -ENOENT && !has_passed(f->missing_since, GAP_MS))
+		return false;
+	if (root >= 0)
+		result = connects ? keeper_pass(&call, connect_to_helper(k, f, root))
+				  : test_helper(k, f);
+	if (result == -EAGAIN && f->helper)
+		return false;
 	keeper_reply(&call, result, span_str(""));
+	return true;
+}
+
+/* `st` describes `root`, and is zeroed if that is a negative errno. */
+static void serve_batch(struct keeper *k, struct folder *f, int root, const struct stat *st)
+{
+	int error;
+
+	if (root < 0 || st->st_dev != f->root.st_dev || st->st_ino != f->root.st_ino)
+		dismiss_helper(f);
+	f->root = *st;
+	if (root != -ENOENT || f->missing_since.us == 0)
+		f->missing_since = root == -ENOENT ? mono_now() : (struct mono){0};
+	error = retry_failed_helper(k, f, root);
+	list_for_each_safe (it, &f->batch) {
+		struct waiting *w = container_of(it, struct waiting, node);
+
+		if (has_left(w->call) || reply(k, f, error ? error : root, w))
+			waiting_free(w);
+	}
+	if (list_is_empty(&f->batch))
+		return;
+	if (f->helper)
+		folder_helper_await_room(f->helper, RETRY_MS);
+	else
+		poll(NULL, 0, RETRY_MS);
 }
 
 /* Serves the requests that are queued now. The folder is opened after all have arrived, so each sees a deploy
@@ -192,24 +218,36 @@ static void reply(struct keeper *k, struct folder *f, int root, const struct wai
 static void serve_queue(struct keeper *k, struct folder *f)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
-	struct list batch;
+	unsigned turn = f->turn;
+	char real[PATH_MAX];
+	struct stat st = {0};
+	uint64_t link;
+	bool is_owner;
 	int root;
 
-	list_init(&batch);
 	list_for_each_safe (it, &f->queue) {
 		list_del(it);
-		list_add_tail(&batch, it);
+		list_add_tail(&f->batch, it);
 	}
 	pthread_mutex_unlock(&lock);
 	pthread_once(&once, test_landlock);
-	root = open_root(f);
-	list_for_each_safe (it, &batch) {
-		struct waiting *w = container_of(it, struct waiting, node);
+	link = first_link(f->path);
 
-		if (!has_left(w->call))
-			reply(k, f, root, w);
-		waiting_free(w);
-	}
+	pthread_mutex_lock(&lock);
+	f->link = link;
+	f->opening_since = mono_now();
+	pthread_mutex_unlock(&lock);
+	root = paths_folder_open(f->path, real);
+	if (root >= 0)
+		fstat(root, &st);
+	pthread_mutex_lock(&lock);
+	is_owner = f->turn == turn;
+	if (is_owner)
+		f->opening_since.us = 0;
+	pthread_mutex_unlock(&lock);
+
+	if (is_owner)
+		serve_batch(k, f, root, &st);
 	if (root >= 0)
 		close(root);
 	pthread_mutex_lock(&lock);
@@ -221,15 +259,19 @@ static struct folder *find_or_add(const char *path)
 {
 	struct folder *f;
 
-	list_for_each (it, &folders)
-		if (text_eq(container_of(it, struct folder, node)->path, path))
-			return container_of(it, struct folder, node);
+	list_for_each_safe (it, &folders) {
+		f = container_of(it, struct folder, node);
+		if (text_eq(f->path, path))
+			return f;
+		if (f->n_threads == 0 && !f->helper)
+			free_if_unused(f);
+	}
 	f = calloc(1, sizeof(*f) + strlen(path) + 1);
 	if (!f)
 		return NULL;
 	memcpy(f->path, path, strlen(path) + 1);
-	f->helper.socket = -1;
 	list_init(&f->queue);
+	list_init(&f->batch);
 	list_add_tail(&folders, &f->node);
 	return f;
 }
@@ -246,16 +288,43 @@ static void drop_abandoned(struct folder *f)
 	}
 }
 
+/* Tests whether the owner hangs in a release that the path no longer leads to. Releases the lock meanwhile. */
+static bool is_owner_left_behind(struct folder *f)
+{
+	struct mono since = f->opening_since;
+	uint64_t link;
+
+	if (since.us == 0 || f->is_link_being_read || !has_passed(since, STUCK_MS))
+		return false;
+	f->is_link_being_read = true;
+	pthread_mutex_unlock(&lock);
+	link = first_link(f->path);
+	pthread_mutex_lock(&lock);
+	f->is_link_being_read = false;
+	return f->opening_since.us == since.us && link != f->link;
+}
+
+static void take_over(struct keeper *k, struct folder *f)
+{
+	unsigned turn = ++f->turn;
+
+	f->has_owner = true;
+	f->opening_since.us = 0;
+	while (f->turn == turn && !(list_is_empty(&f->queue) && list_is_empty(&f->batch)))
+		serve_queue(k, f);
+	if (f->turn == turn)
+		f->has_owner = false;
+}
+
 static void join_queue(struct keeper *k, struct folder *f, struct waiting *w)
 {
 	drop_abandoned(f);
 	list_add_tail(&f->queue, &w->node);
-	if (f->has_thread)
-		return;
-	f->has_thread = true;
-	while (!list_is_empty(&f->queue))
-		serve_queue(k, f);
-	f->has_thread = false;
+	f->asked_at = mono_now();
+	f->n_threads++;
+	if (!f->has_owner || is_owner_left_behind(f))
+		take_over(k, f);
+	f->n_threads--;
 	free_if_unused(f);
 }
 

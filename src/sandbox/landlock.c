@@ -37,7 +37,7 @@ int landlock_allow_only_reading(int directory)
 	return error;
 }
 
-bool landlock_is_usable(void)
+int landlock_try(void)
 {
 	pid_t pid = fork();
 	int status;
@@ -45,8 +45,10 @@ bool landlock_is_usable(void)
 	if (pid == 0) {
 		prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
 		prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
-		_exit(landlock_allow_only_reading(open("/", O_PATH | O_CLOEXEC)) != 0);
+		_exit(landlock_allow_only_reading(open("/", O_PATH | O_CLOEXEC)));
 	}
 	/* If the test cannot run, a helper that fails is better than one without its rules. */
-	return pid < 0 || waitpid(pid, &status, 0) != pid || status == 0;
+	if (pid < 0 || waitpid(pid, &status, 0) != pid)
+		return 0;
+	return WIFEXITED(status) ? WEXITSTATUS(status) : EPERM;
 }

@@ -42,9 +42,9 @@ enum {
 /* The number of a KEEPER_LEASE. A positive one is the lease whose copy of the local file to use. */
 enum { KEEPER_LEASE_FROM_FILE = 0, KEEPER_LEASE_FIRST = -1 };
 
-/* The number of a KEEPER_FOLDER. A test starts no helper, and its result may be the positive one below. */
+/* The number of a KEEPER_FOLDER. A test needs no helper, and its result may be the positive errno of
+ * landlock_try(). */
 enum keeper_folder_use { KEEPER_FOLDER_CONNECT, KEEPER_FOLDER_TEST };
-enum { KEEPER_FOLDER_LACKS_LANDLOCK = 1 };
 
 /* A run has two replies: the process ID or a negative errno, and the status from waitpid(). Until the
  * second, the caller may send these bytes on the call. */

@@ -291,7 +291,7 @@ static void on_folder_reply(evutil_socket_t fd, short what, void *arg)
 	if (error == EMFILE || error == ENFILE || error == ENOMEM || error == EAGAIN)
 		return on_start_error(p, error);
 	if (error <= 0) {
-		p->result.lacks_landlock = reply.result == KEEPER_FOLDER_LACKS_LANDLOCK;
+		p->result.landlock_error = reply.result;
 		p->is_bare = true; /* there is no connection to end */
 		return probe_finish(p, CHECK_L4OK);
 	}

@@ -88,7 +88,7 @@ struct check_result {
 	bool has_retry_after; /* the response has that header */
 	bool is_backlog_full; /* of a UNIX socket, which counts as a refused connect */
 	int folder_error;     /* why a folder cannot be opened (paths/folder.h), or 0 */
-	bool lacks_landlock;  /* a folder's helper runs without it */
+	int landlock_error;   /* why a folder's helper runs without it, or 0 */
 };
 
 /* Makes `r` the failure to open a folder with that errno. */

@@ -32,7 +32,7 @@ struct pass {
 	struct problems *list;
 	const struct server *unchecked; /* one whose check this node could not start */
 	unsigned n_clues;
-	bool lacks_landlock;   /* for some folder */
+	int landlock_error;    /* of some folder */
 	bool is_restart;       /* the current backend's outage is no fault so far */
 	struct textbuf advice; /* for the current server */
 };
@@ -179,8 +179,9 @@ PROBLEM_KIND(check_host_unclear, PROBLEM_NOTICE,
 PROBLEM_KIND(files_unconfined, PROBLEM_NOTICE,
 	"The process that serves [static files](static-files.md) runs without Landlock, so a bug "
 	"in it could expose any file that aegislb's user may read.",
-	"Use Linux 5.13 or later with Landlock enabled. After an upgrade from 0.6.0, restart the "
-	"service once, because the older systemd unit forbids Landlock.");
+	"Use Linux 5.13 or later. If the boot option `lsm=` is set, or the kernel is Proxmox's, "
+	"add `landlock` to that option. After an upgrade from 0.6.0, restart the service once, "
+	"because the older systemd unit forbids Landlock.");
 PROBLEM_KIND(checks_blocked, PROBLEM_WARNING, "This node cannot start health checks.",
 	"Check `LimitNOFILE=`, local ports and the firewall.");
 
@@ -494,7 +495,8 @@ static void check_server(struct pass *p, const struct server *s)
 	char name[PROBLEM_TEXT_SIZE];
 
 	snprintf(name, sizeof(name), "%s/%s", s->backend->conf->name, s->name);
-	p->lacks_landlock |= s->last_check.lacks_landlock;
+	if (s->last_check.landlock_error)
+		p->landlock_error = s->last_check.landlock_error;
 	if (s->admin != SERVER_READY)
 		return problems_add(p->list, &problem_server_disabled, name,
 			"set to %s by an operator: undo with `set server %s state ready`",
@@ -646,7 +648,13 @@ void problems_of_backends(const struct subsystems *deps, struct problems *list)
 	}
 	textbuf_release(&p.advice);
 	problems_of_nodes(deps, list);
-	if (p.lacks_landlock)
+	if (p.landlock_error == EOPNOTSUPP)
+		problems_add(list, &problem_files_unconfined, NULL,
+			"static files are served without Landlock, because the kernel was booted "
+			"without it: set the boot option lsm= to the list in "
+			"/sys/kernel/security/lsm plus landlock, on the host if this is a "
+			"container, and reboot");
+	else if (p.landlock_error)
 		problems_add(list, &problem_files_unconfined, NULL,
 			"static files are served without Landlock: it needs Linux 5.13, and a "
 			"systemd unit or container that allows it; after an upgrade, restart the "

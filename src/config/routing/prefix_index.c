@@ -24,9 +24,23 @@ static struct span prefix_of(const struct config_condition *c)
 		return prefix;
 	if (!c->value || (c->kind == CONDITION_HOST && c->test == CONDITION_UNDER))
 		return prefix;
+	if (c->literal)
+		return span_str(c->literal);
 	if (c->test == CONDITION_REGEX)
 		return c->regex ? regex_prefix(c->regex) : prefix;
 	return c->test == CONDITION_EXISTS ? prefix : span_str(c->value);
+}
+
+/* Returns the part of a value that the subject's keys can have. */
+static struct span start_of(
+	const struct prefix_subject *s, struct span value, uint8_t buf[PREFIX_INDEX_BYTES])
+{
+	value.n = MIN(value.n, PREFIX_INDEX_BYTES);
+	if (!s->any_case)
+		return value;
+	for (size_t i = 0; i < value.n; i++)
+		buf[i] = http_lower(value.p[i]);
+	return span_of(buf, value.n);
 }
 
 /* Finds or adds the key of a leaf. Returns NULL if it has none. */
@@ -34,23 +48,28 @@ static struct prefix_key *key_of(struct prefix_index *index, const struct config
 {
 	struct span prefix = prefix_of(c), name = span_str(c->name ? c->name : "");
 	struct prefix_subject *s = index->subjects;
+	bool any_case = c->literal != NULL;
+	uint8_t buf[PREFIX_INDEX_BYTES];
 	size_t subject, found;
 
 	while (s < index->subjects + index->n_subjects &&
-		(s->kind != c->kind || !http_same(s->name, name)))
+		(s->kind != c->kind || s->any_case != any_case || !http_same(s->name, name)))
 		s++;
 	subject = (size_t)(s - index->subjects);
 	if (prefix.n == 0 || subject == PREFIX_INDEX_SUBJECTS)
 		return NULL;
 	if (subject == index->n_subjects)
-		index->subjects[index->n_subjects++] = (struct prefix_subject){c->kind, name, {0}};
-	prefix.n = MIN(prefix.n, PREFIX_INDEX_BYTES);
+		index->subjects[index->n_subjects++] =
+			(struct prefix_subject){c->kind, name, any_case, {0}};
+	prefix = start_of(s, prefix, buf);
 	s->lengths[(prefix.n - 1) / 64] |= UINT64_C(1) << (prefix.n - 1) % 64;
 	found = config_index_find(&index->keys, subject, prefix);
-	if (found == CONFIG_INDEX_NONE)
-		found = config_index_add(&index->keys, subject, prefix,
-			(uintptr_t)arena_array(index->keys.arena, 1, sizeof(struct prefix_key)));
-	return (struct prefix_key *)found;
+	if (found != CONFIG_INDEX_NONE)
+		return (struct prefix_key *)found;
+	if (any_case)
+		prefix.p = memcpy(arena_alloc(index->keys.arena, prefix.n), buf, prefix.n);
+	return (struct prefix_key *)config_index_add(&index->keys, subject, prefix,
+		(uintptr_t)arena_array(index->keys.arena, 1, sizeof(struct prefix_key)));
 }
 
 /* Returns how many tests share the condition's rarest prefixes, or NO_PREFIX. Adds `more` to the
@@ -97,7 +116,8 @@ static struct config_condition tests_of(
 {
 	parts[0] = (struct config_condition){.kind = CONDITION_PATH,
 		.test = CONDITION_STARTS,
-		.value = r->any_case ? "" : r->path};
+		.value = r->path,
+		.literal = r->any_case ? r->path : NULL};
 	if (r->match)
 		parts[1] = *r->match;
 	return (struct config_condition){
@@ -133,7 +153,10 @@ const struct prefix_index *prefix_index_new(
 void prefix_index_mark(
 	const struct prefix_index *index, size_t subject, struct span value, uint64_t *positions)
 {
-	for (size_t n = 0; n < MIN(value.n, PREFIX_INDEX_BYTES); n++) {
+	uint8_t buf[PREFIX_INDEX_BYTES];
+
+	value = start_of(&index->subjects[subject], value, buf);
+	for (size_t n = 0; n < value.n; n++) {
 		size_t found;
 
 		if (!(index->subjects[subject].lengths[n / 64] >> n % 64 & 1))

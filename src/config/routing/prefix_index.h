@@ -18,6 +18,7 @@ enum {
 struct prefix_subject {
 	enum condition_kind kind;
 	struct span name;
+	bool any_case;				   /* its prefixes are in lower case */
 	uint64_t lengths[PREFIX_INDEX_BYTES / 64]; /* bit N: a prefix has N + 1 bytes */
 };
 

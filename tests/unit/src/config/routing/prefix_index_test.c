@@ -11,6 +11,7 @@
 TestSuite(prefix_index, .init = case_enter, .fini = case_leave);
 
 static struct prng prng;
+static const char *capital = "A"; /* entries of `paths` must not differ only in letter case */
 
 #define PICK(...)                                                                                  \
 	pick((const char *const[]){__VA_ARGS__},                                                   \
@@ -24,7 +25,7 @@ static const char *pick(const char *const *all, size_t n)
 static void print_path(FILE *out)
 {
 	for (uint64_t n = 1 + prng_below(&prng, 3); n > 0; n--)
-		fprintf(out, "/%s", PICK("a", "b", "ab", "a.b", "A", "c"));
+		fprintf(out, "/%s", PICK("a", "b", "ab", "a.b", capital, "d"));
 }
 
 static const char *regex_end(void)
@@ -64,10 +65,12 @@ static void print_leaf(FILE *out)
 	fputs("\";", out);
 }
 
-static void print_route(FILE *out, int number)
+/* An entry of `paths` with an access rule takes its path in any letter case. */
+static void print_route(FILE *out, int number, bool is_entry)
 {
 	fprintf(out, "%s{ backend = \"b\"; priority = %s; %s %s", number > 0 ? "," : "",
-		PICK("0", "0", "0", "1", "-1"), PICK("", "", "", "host = \"a.test\";"),
+		PICK("0", "0", "0", "1", "-1"),
+		is_entry ? "" : PICK("", "", "", "host = \"a.test\";"),
 		PICK("", "", "", "allow = \"10.0.0.0/8\";"));
 	if (prng_below(&prng, 3) > 0) {
 		fputs("path = \"", out);
@@ -83,18 +86,21 @@ static void print_route(FILE *out, int number)
 	fputs("} ); } ); }; }\n", out);
 }
 
-static struct config *random_config(void)
+static struct config *random_config(bool has_paths)
 {
 	char *text;
 	size_t n;
 	FILE *out = open_memstream(&text, &n);
 	struct config *config;
 
+	capital = has_paths ? "C" : "A";
 	fputs("mode = \"http\"; routes = (", out);
-	for (int i = 0; i < 130; i++)
-		print_route(out, i);
-	fputs(");", out);
+	fputs(has_paths ? "{ backend = \"b\"; paths = (" : "", out);
+	for (int i = has_paths; i < 130; i++)
+		print_route(out, i - has_paths, has_paths);
+	fputs(has_paths ? "); } );" : ");", out);
 	fclose(out);
+	capital = has_paths ? PICK("A", "c") : "A";
 	config = case_listener(text);
 	free(text);
 	return config;
@@ -118,11 +124,11 @@ Test(prefix_index, picks_the_same_route_as_a_scan)
 {
 	unsigned routed = 0;
 
-	for (uint64_t seed = 1; seed <= 30; seed++) {
+	for (uint64_t seed = 1; seed <= 40; seed++) {
 		struct config *config;
 
 		prng_init(&prng, seed);
-		config = random_config();
+		config = random_config(seed > 30);
 		cr_assert(config->listeners[0].hosts[0].index[0] ||
 			  config->listeners[0].hosts[1].index[0]);
 		for (int i = 0; i < 300; i++) {

@@ -76,14 +76,19 @@ static void check_page(const struct config_files *f, int root, const char *path,
 	struct files_entry e = files_lookup(root, path, false);
 
 	files_entry_release(&e);
-	if (e.kind == FILES_PRIVATE)
+	if (e.cause == FILES_CAUSE_PRIVATE)
 		warn(f,
 			"%s gets 403, because only files that everyone may read are served; if the "
 			"whole folder is public, run `chmod -R o+rX` on it",
 			path);
-	else if (e.kind == FILES_UNSUITABLE)
+	else if (e.cause == FILES_CAUSE_DENIED)
+		warn(f,
+			"%s gets 403, because aegislb's user may not read it; check its group and "
+			"its ACL",
+			path);
+	else if (e.cause == FILES_CAUSE_LINK)
 		warn(f, "%s gets 404; a link must be relative, and stay within the folder", path);
-	else if (e.kind != FILES_REGULAR && must_exist)
+	else if (!files_is_regular(&e) && must_exist)
 		warn(f, "the fallback %s is not a file there; its path starts at the folder", path);
 }
 

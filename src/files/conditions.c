@@ -9,19 +9,26 @@
 
 #define DATE_FORMAT "%a, %d %b %Y %H:%M:%S GMT"
 
-struct files_validators files_validators_of(time_t seconds, uint64_t size)
+enum { YEAR_2000 = 946684800, SETTLED_S = 2 };
+
+struct files_validators files_validators_of(
+	time_t seconds, uint64_t size, const char *etag, time_t now)
 {
 	struct files_validators v = {.seconds = seconds, .size = size};
+	bool is_past = seconds >= YEAR_2000 && seconds < now - SETTLED_S;
 	struct tm tm;
 
-	if (seconds <= 1 || !gmtime_r(&seconds, &tm) ||
-		!strftime(v.modified, sizeof(v.modified), DATE_FORMAT, &tm))
-		return (struct files_validators){.size = size};
-	snprintf(v.etag, sizeof(v.etag), "\"%" PRIx64 "-%" PRIx64 "\"", (uint64_t)seconds, size);
+	if (etag)
+		memcpy(v.etag, etag, strlen(etag) + 1);
+	else if (is_past || seconds > now + SETTLED_S)
+		snprintf(v.etag, sizeof(v.etag), "\"%" PRIx64 "-%" PRIx64 "\"", (uint64_t)seconds,
+			size);
+	/* Last-Modified must not be later than Date (RFC 9110 8.8.2.1). */
+	if (is_past && gmtime_r(&seconds, &tm))
+		strftime(v.modified, sizeof(v.modified), DATE_FORMAT, &tm);
 	return v;
 }
 
-/* An earlier file must count as changed too, or a rollback would stay unseen. */
 static bool is_same(struct span sent, const char *validator)
 {
 	return validator[0] && span_eq(sent, span_str(validator));
@@ -38,15 +45,42 @@ static bool lists_tag(struct span list, const char *etag, bool accepts_weak)
 	return false;
 }
 
-static bool is_modified_after(struct span date, const struct files_validators *v)
+/* Accepts the three formats of RFC 9110 5.6.7. */
+static bool read_date(struct span date, time_t *ret)
 {
-	char text[sizeof(v->modified)] = "";
-	struct tm tm = {0};
+	static const char *const formats[] = {
+		DATE_FORMAT, "%A, %d-%b-%y %H:%M:%S GMT", "%a %b %e %H:%M:%S %Y"};
+	char text[sizeof("Wednesday, 09-Nov-94 08:49:37 GMT")];
 
 	if (date.n == 0 || date.n >= sizeof(text))
 		return false;
-	memcpy(text, date.p, date.n);
-	return strptime(text, DATE_FORMAT, &tm) && v->seconds > timegm(&tm);
+	*(char *)mempcpy(text, date.p, date.n) = '\0';
+	for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++) {
+		struct tm tm = {0};
+		const char *end = strptime(text, formats[i], &tm);
+
+		if (end && !*end) {
+			*ret = timegm(&tm);
+			return true;
+		}
+	}
+	return false;
+}
+
+static bool is_modified_after(struct span date, const struct files_validators *v)
+{
+	time_t seconds;
+
+	return read_date(date, &seconds) && v->seconds > seconds;
+}
+
+/* An earlier file must count as changed too, or a rollback would stay unseen. */
+static bool is_modified_at(struct span date, const struct files_validators *v)
+{
+	time_t seconds;
+
+	return is_same(date, v->modified) ||
+	       (v->modified[0] && read_date(date, &seconds) && v->seconds == seconds);
 }
 
 /* A number that is too large for any file is still valid. */
@@ -82,14 +116,14 @@ static struct files_selection select_range(struct span range, uint64_t size)
 
 struct files_selection files_select(const struct files_request *q, const struct files_validators *v)
 {
-	bool may_resume = !q->if_range.p || is_same(q->if_range, v->etag) ||
-			  is_same(q->if_range, v->modified);
+	bool may_resume =
+		!q->if_range.p || is_same(q->if_range, v->etag) || is_modified_at(q->if_range, v);
 
 	if (q->if_match.p ? !lists_tag(q->if_match, v->etag, false)
 			  : is_modified_after(q->if_unmodified_since, v))
 		return (struct files_selection){.status = 412};
 	if (q->if_none_match.p ? lists_tag(q->if_none_match, v->etag, true)
-			       : is_same(q->if_modified_since, v->modified))
+			       : is_modified_at(q->if_modified_since, v))
 		return (struct files_selection){.status = 304};
 	if (q->range.n > 0 && !q->is_head && may_resume)
 		return select_range(q->range, v->size);

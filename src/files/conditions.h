@@ -6,15 +6,20 @@
 
 #include <time.h>
 
-/* They depend only on what a copy preserves, so that two nodes agree. Both strings are empty if the file
- * has no meaningful time, as in the Nix store. */
+enum { FILES_ETAG_SIZE = 40 };
+
+/* They depend only on what a copy preserves, so that two nodes agree. A string is empty if there is no such validator. */
 struct files_validators {
-	char etag[40], modified[32];
+	char etag[FILES_ETAG_SIZE], modified[32];
 	time_t seconds;
 	uint64_t size;
 };
 
-struct files_validators files_validators_of(time_t seconds, uint64_t size);
+/* `etag` is the tag of the content, or NULL for one from the time and the size. A time counts only if it can tell
+ * versions apart. It cannot while the file may still change within the same second, or if a build has set it to a
+ * constant, as Nix does. */
+struct files_validators files_validators_of(
+	time_t seconds, uint64_t size, const char *etag, time_t now);
 
 /* The status is 200, 206, 304, 412 or 416. Only the first two have bytes. */
 struct files_selection {

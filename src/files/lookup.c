@@ -4,6 +4,7 @@
 
 #include "base/span.h"
 #include "files/protocol.h"
+#include "http/bytes.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -23,135 +24,154 @@ struct walk {
 	bool is_exact;
 };
 
-static enum files_kind kind_of_error(void)
+enum files_cause files_cause_of_mode(mode_t mode)
 {
-	switch (errno) {
-	case EACCES:
-	case EPERM:
-		return FILES_PRIVATE;
-	case ENOENT:
-	case ENOTDIR:
-	case ELOOP:
-	case EINVAL:
-	case EILSEQ:
-	case ENAMETOOLONG:
-		return FILES_MISSING;
-	default:
-		return FILES_FAILED;
-	}
-}
-
-static enum files_kind kind_of(const struct stat *st)
-{
-	if (S_ISREG(st->st_mode))
-		return st->st_mode & S_IROTH ? FILES_REGULAR : FILES_PRIVATE;
-	if (S_ISDIR(st->st_mode))
-		return st->st_mode & S_IXOTH ? FILES_DIRECTORY : FILES_PRIVATE;
-	return FILES_UNSUITABLE;
+	if (!S_ISREG(mode) && !S_ISDIR(mode))
+		return FILES_CAUSE_SPECIAL;
+	return mode & (S_ISREG(mode) ? S_IROTH : S_IXOTH) ? FILES_CAUSE_NONE : FILES_CAUSE_PRIVATE;
 }
 
 /* --- file systems such as FAT and SMB, which have several spellings for a name --- */
 
-static bool may_be_respelled(int directory, const char *name)
+static bool exists(int directory, const char *name)
 {
-	char other[NAME_MAX + 1], *letter = memcpy(other, name, strlen(name) + 1);
 	struct stat st;
+
+	return fstatat(directory, name, &st, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+/* Writes the name with its first ASCII letter in the other case. Returns false if it has none. */
+static bool respell(const char *name, char ret[NAME_MAX + 1])
+{
+	char *letter = memcpy(ret, name, strlen(name) + 1);
 
 	while (*letter && !isalpha((unsigned char)*letter))
 		letter++;
 	if (*letter)
 		*letter ^= 'a' - 'A';
-	else if (!name[strspn(name, "0123456789-_")])
-		return false;
-	return fstatat(directory, other, &st, AT_SYMLINK_NOFOLLOW) == 0;
+	return *letter;
 }
 
-static bool is_listed(int directory, const char *name)
+/* Without letters, another spelling needs a final dot or space, a short name, a stream or more than ASCII. */
+static bool may_be_respelled(int directory, const char *name)
+{
+	char other[NAME_MAX + 1];
+
+	if (respell(name, other))
+		return exists(directory, other);
+	return (strchr(". ", name[strlen(name) - 1]) || strpbrk(name, "~:") ||
+		       !http_is_all(span_str(name), HTTP_BYTE_TARGET)) &&
+	       exists(directory, name);
+}
+
+/* Reads the directory until it has the name, or until another name shows that it tells letter cases apart. */
+static enum files_cause check_spelling(int directory, const char *name)
 {
 	int fd = openat(directory, ".", O_RDONLY | O_DIRECTORY);
 	DIR *all = fd < 0 ? NULL : fdopendir(fd);
-	const struct dirent *entry = NULL;
+	const struct dirent *entry;
+	char other[NAME_MAX + 1];
+	bool has_tested = false;
 
-	while (all && (entry = readdir(all)) != NULL && !text_eq(entry->d_name, name))
-		continue;
-	if (all)
-		closedir(all);
-	else if (fd >= 0)
-		close(fd);
-	return entry != NULL;
+	if (!all) {
+		int error = errno;
+
+		if (fd >= 0)
+			close(fd);
+		return error == EACCES ? FILES_CAUSE_MISSING : files_cause_of_errno(error);
+	}
+	while ((entry = readdir(all)) != NULL && !text_eq(entry->d_name, name)) {
+		if (has_tested || strlen(entry->d_name) > NAME_MAX ||
+			!respell(entry->d_name, other))
+			continue;
+		has_tested = true;
+		if (!exists(directory, other) && errno == ENOENT &&
+			exists(directory, entry->d_name))
+			break;
+	}
+	closedir(all);
+	return entry ? FILES_CAUSE_NONE : FILES_CAUSE_MISSING;
 }
 
-/* --- steps; each returns FILES_DIRECTORY if the walk can continue --- */
+/* --- steps; each returns FILES_CAUSE_NONE if the walk can continue --- */
 
-static enum files_kind follow_link(struct walk *w, const char *name)
+static enum files_cause follow_link(struct walk *w, const char *name)
 {
 	char target[sizeof(w->path)];
 	ssize_t n = readlinkat(w->directories[w->depth], name, target, sizeof(target));
 	size_t rest = strlen(w->rest) + 1;
 
 	if (n <= 0)
-		return kind_of_error();
+		return files_cause_of_errno(errno);
 	if (target[0] == '/' || ++w->n_links > LINKS_MAX || (size_t)n + rest > sizeof(w->path))
-		return FILES_UNSUITABLE;
+		return FILES_CAUSE_LINK;
 	memmove(w->path + n, w->rest, rest);
 	w->rest = memcpy(w->path, target, (size_t)n);
-	return FILES_DIRECTORY;
+	return FILES_CAUSE_NONE;
 }
 
-static enum files_kind step_up(struct walk *w)
+static enum files_cause step_up(struct walk *w)
 {
 	if (w->depth == 0)
-		return FILES_UNSUITABLE;
+		return FILES_CAUSE_LINK;
 	close(w->directories[w->depth--]);
-	return FILES_DIRECTORY;
+	return FILES_CAUSE_NONE;
 }
 
-static enum files_kind enter(struct walk *w, const char *name, struct files_entry *e)
+static enum files_cause judge(int fd, struct stat *ret)
+{
+	return fstat(fd, ret) < 0 ? FILES_CAUSE_STORAGE : files_cause_of_mode(ret->st_mode);
+}
+
+static enum files_cause enter(struct walk *w, const char *name, struct files_entry *e)
 {
 	int fd;
 
 	if (w->depth + 1 == DEPTH_MAX)
-		return FILES_MISSING;
+		return FILES_CAUSE_MISSING;
 	fd = openat(w->directories[w->depth], name, O_PATH | O_DIRECTORY | O_NOFOLLOW);
 	if (fd < 0) /* for a file, readlinkat() then fails with EINVAL */
-		return errno == ENOTDIR ? follow_link(w, name) : kind_of_error();
+		return errno == ENOTDIR ? follow_link(w, name) : files_cause_of_errno(errno);
 	w->directories[++w->depth] = fd;
-	return fstat(fd, &e->st) < 0 ? FILES_FAILED : kind_of(&e->st);
+	return judge(fd, &e->st);
 }
 
 /* The name is tested before it is opened, because opening a pipe or a device has effects. It is tested
  * again afterwards, because it may have been replaced. */
-static enum files_kind open_last(struct walk *w, const char *name, struct files_entry *e)
+static enum files_cause open_last(struct walk *w, const char *name, struct files_entry *e)
 {
 	int directory = w->directories[w->depth];
 
 	if (fstatat(directory, name, &e->st, AT_SYMLINK_NOFOLLOW) < 0)
-		return kind_of_error();
+		return files_cause_of_errno(errno);
 	if (S_ISLNK(e->st.st_mode))
 		return follow_link(w, name);
 	if (S_ISDIR(e->st.st_mode))
 		return enter(w, name, e);
-	if (kind_of(&e->st) != FILES_REGULAR)
-		return kind_of(&e->st);
+	if (files_cause_of_mode(e->st.st_mode))
+		return files_cause_of_mode(e->st.st_mode);
 	e->fd = openat(directory, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY);
 	if (e->fd < 0)
-		return kind_of_error();
-	if (fstat(e->fd, &e->st) == 0 && kind_of(&e->st) == FILES_REGULAR)
-		return FILES_REGULAR;
+		return files_cause_of_errno(errno);
+	if (judge(e->fd, &e->st) == FILES_CAUSE_NONE && S_ISREG(e->st.st_mode))
+		return FILES_CAUSE_NONE;
 	files_entry_release(e);
-	return FILES_UNSUITABLE;
+	return FILES_CAUSE_SPECIAL;
 }
 
-static enum files_kind step_down(struct walk *w, const char *name, struct files_entry *e)
+static enum files_cause step_down(struct walk *w, const char *name, struct files_entry *e)
 {
 	int directory = w->directories[w->depth];
+	enum files_cause cause = w->is_exact && may_be_respelled(directory, name)
+					 ? check_spelling(directory, name)
+					 : FILES_CAUSE_NONE;
 
-	if (w->is_exact && may_be_respelled(directory, name) && !is_listed(directory, name))
-		return FILES_MISSING;
+	if (cause)
+		return cause;
 	return w->rest[0] ? enter(w, name, e) : open_last(w, name, e);
 }
 
-static enum files_kind step(struct walk *w, struct files_entry *e)
+static enum files_cause step(struct walk *w, struct files_entry *e)
 {
 	char name[NAME_MAX + 1];
 	size_t n;
@@ -159,33 +179,33 @@ static enum files_kind step(struct walk *w, struct files_entry *e)
 	w->rest += strspn(w->rest, "/");
 	n = strcspn(w->rest, "/");
 	if (n > NAME_MAX)
-		return FILES_UNSUITABLE;
+		return FILES_CAUSE_SPECIAL;
 	*(char *)mempcpy(name, w->rest, n) = '\0';
 	w->rest += n;
 	if (n == 0 || text_eq(name, "."))
-		return FILES_DIRECTORY;
+		return FILES_CAUSE_NONE;
 	return text_eq(name, "..") ? step_up(w) : step_down(w, name, e);
 }
 
 struct files_entry files_lookup(int root, const char *path, bool is_exact)
 {
-	struct files_entry e = {.kind = FILES_DIRECTORY, .fd = -1};
+	struct files_entry e = {.fd = -1};
 	size_t size = strlen(path) + 1;
 	struct walk w;
 
 	if (size > sizeof(w.path))
-		return (struct files_entry){.kind = FILES_UNSUITABLE, .fd = -1};
+		return (struct files_entry){.cause = FILES_CAUSE_SPECIAL, .fd = -1};
 	w.directories[0] = root;
 	w.depth = w.n_links = 0;
 	w.is_exact = is_exact;
 	w.rest = memcpy(w.path, path, size);
-	while (e.kind == FILES_DIRECTORY && w.rest[0])
-		e.kind = step(&w, &e);
-	if (e.kind == FILES_DIRECTORY) {
+	while (!e.cause && w.rest[0])
+		e.cause = step(&w, &e);
+	if (!e.cause && e.fd < 0) {
 		e.fd = w.depth > 0 ? w.directories[w.depth--] : dup(root);
 		if (e.fd < 0 || fstat(e.fd, &e.st) < 0) {
+			e.cause = files_cause_of_errno(errno);
 			files_entry_release(&e);
-			e.kind = FILES_FAILED;
 		}
 	}
 	while (w.depth > 0)
@@ -233,12 +253,12 @@ struct files_entry files_cursor_lookup(struct files_cursor *c, const char *path,
 		files_cursor_clear(c);
 		*(char *)mempcpy(c->_path, path, n) = '\0';
 		e = files_lookup(c->root, c->_path, is_exact);
-		if (e.kind != FILES_DIRECTORY) /* with the slash, it cannot be a file */
+		if (e.cause) /* with the slash, it cannot be a file */
 			return e;
 		c->_directory = e.fd;
 		c->_is_exact = is_exact;
 	}
 	e = files_lookup(c->_directory, name, is_exact);
 	/* A link may leave the directory, and still stay within the folder. */
-	return e.kind == FILES_UNSUITABLE ? files_lookup(c->root, path, is_exact) : e;
+	return e.cause == FILES_CAUSE_LINK ? files_lookup(c->root, path, is_exact) : e;
 }

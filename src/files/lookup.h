@@ -6,24 +6,30 @@
 #ifndef FILES_LOOKUP_H
 #define FILES_LOOKUP_H
 
+#include "files/causes.h"
 #include "files/protocol.h"
 
 #include <sys/stat.h>
 
-enum files_kind {
-	FILES_MISSING,
-	FILES_REGULAR,
-	FILES_DIRECTORY,
-	FILES_UNSUITABLE, /* a pipe, a device, a socket, or a link that loops or leaves the folder */
-	FILES_PRIVATE,	  /* not everyone may read it, or enter a directory on the way */
-	FILES_FAILED,	  /* the storage has failed, or a resource is exhausted */
-};
-
 struct files_entry {
-	enum files_kind kind;
-	int fd; /* owned, and -1 unless it is FILES_REGULAR or FILES_DIRECTORY; the latter has O_PATH */
+	enum files_cause
+		cause; /* FILES_CAUSE_NONE: it is a regular file or a directory that everyone may use */
+	int fd;	       /* owned, and -1 with any other cause; that of a directory has O_PATH */
 	struct stat st;
 };
+
+static inline bool files_is_regular(const struct files_entry *e)
+{
+	return e->cause == FILES_CAUSE_NONE && S_ISREG(e->st.st_mode);
+}
+
+static inline bool files_is_directory(const struct files_entry *e)
+{
+	return e->cause == FILES_CAUSE_NONE && S_ISDIR(e->st.st_mode);
+}
+
+/* Returns why a file of this type and mode is not served, or a directory not entered, or FILES_CAUSE_NONE. */
+enum files_cause files_cause_of_mode(mode_t mode);
 
 /* Finds a decoded path. With `is_exact`, a name is missing unless its directory spells it the same. */
 struct files_entry files_lookup(int root, const char *path, bool is_exact);

@@ -9,6 +9,7 @@
 #include "files/server.h"
 
 #include <signal.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -55,7 +56,8 @@ int main(int argc, char **argv)
 	raise_file_limit();
 	folder.path = argv[1];
 	folder.poller = epoll_create1(0);
-	if (folder.poller < 0 || files_confine(folder.root, !text_eq(argv[2], "no-landlock")) != 0)
+	if (folder.poller < 0 || sodium_init() < 0 ||
+		files_confine(folder.root, !text_eq(argv[2], "no-landlock")) != 0)
 		return EX_OSERR;
 	files_serve(&folder);
 	_exit(EXIT_SUCCESS); /* exit handlers, such as a sanitizer's, may need other system calls */

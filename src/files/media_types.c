@@ -6,7 +6,13 @@
 
 enum { EXTENSION_SIZE = 12, EXTENSIONS_MAX = 3 };
 
-/* The most common come first. JSON and XML declare their encoding themselves. */
+#define JSON "application/json"
+#define OFFICE "application/vnd.openxmlformats-officedocument."
+#define OPENDOCUMENT "application/vnd.oasis.opendocument."
+
+enum { GENERATED_ROWS = 5 };
+
+/* The generated types come first, and then the most common. JSON and XML declare their encoding themselves. */
 static const struct {
 	char extensions[EXTENSIONS_MAX][EXTENSION_SIZE];
 	const char *type;
@@ -14,7 +20,8 @@ static const struct {
 	{{"html", "htm"}, "text/html" UTF8},
 	{{"css"}, "text/css" UTF8},
 	{{"js", "mjs", "cjs"}, "text/javascript" UTF8},
-	{{"json", "map"}, "application/json"},
+	{{"json", "map"}, JSON},
+	{{"webmanifest"}, "application/manifest+json"},
 	{{"png"}, "image/png"},
 	{{"jpg", "jpeg"}, "image/jpeg"},
 	{{"svg"}, "image/svg+xml"},
@@ -27,7 +34,6 @@ static const struct {
 	{{"ttf"}, "font/ttf"},
 	{{"otf"}, "font/otf"},
 	{{"wasm"}, "application/wasm"},
-	{{"webmanifest"}, "application/manifest+json"},
 	{{"txt", "log", "asc"}, "text/plain" UTF8},
 	{{"md"}, "text/markdown" UTF8},
 	{{"csv"}, "text/csv" UTF8},
@@ -68,9 +74,38 @@ static const struct {
 	{{"zst"}, "application/zstd"},
 	{{"tar"}, "application/x-tar"},
 	{{"apk"}, "application/vnd.android.package-archive"},
+	{{"bz2"}, "application/x-bzip2"},
+	{{"7z"}, "application/x-7z-compressed"},
+	{{"rar"}, "application/vnd.rar"},
+	{{"deb", "udeb"}, "application/vnd.debian.binary-package"},
+	{{"rpm"}, "application/x-rpm"},
+	{{"jar"}, "application/java-archive"},
+	{{"dmg"}, "application/x-apple-diskimage"},
+	{{"iso"}, "application/x-iso9660-image"},
+	{{"torrent"}, "application/x-bittorrent"},
+	{{"docx"}, OFFICE "wordprocessingml.document"},
+	{{"xlsx"}, OFFICE "spreadsheetml.sheet"},
+	{{"pptx"}, OFFICE "presentationml.presentation"},
+	{{"doc"}, "application/msword"},
+	{{"xls"}, "application/vnd.ms-excel"},
+	{{"ppt"}, "application/vnd.ms-powerpoint"},
+	{{"odt"}, OPENDOCUMENT "text"},
+	{{"ods"}, OPENDOCUMENT "spreadsheet"},
+	{{"odp"}, OPENDOCUMENT "presentation"},
+	{{"rtf"}, "application/rtf"},
+	{{"avi"}, "video/x-msvideo"},
+	{{"mpg", "mpeg"}, "video/mpeg"},
 };
 
-const char *files_media_type(const char *path)
+/* A route's path may stand for /.well-known, and Apple also asks at the top. */
+static bool is_well_known_json(const char *path)
+{
+	if (text_starts(path, "/.well-known/"))
+		path += strlen("/.well-known");
+	return text_eq(path, "/webauthn") || text_eq(path, "/apple-app-site-association");
+}
+
+struct files_media_type files_media_type(const char *path)
 {
 	const char *dot = strrchr(path, '.');
 	size_t n = dot ? strlen(dot + 1) : 0;
@@ -79,8 +114,10 @@ const char *files_media_type(const char *path)
 	for (size_t i = 0; n < EXTENSION_SIZE && i < n; i++)
 		lower[i] = (char)http_lower((uint8_t)dot[i + 1]);
 	for (size_t i = 0; lower[0] && i < sizeof(types) / sizeof(types[0]); i++)
-		for (size_t k = 0; k < EXTENSIONS_MAX; k++)
+		for (size_t k = 0; k < EXTENSIONS_MAX && types[i].extensions[k][0]; k++)
 			if (memcmp(types[i].extensions[k], lower, EXTENSION_SIZE) == 0)
-				return types[i].type;
-	return "application/octet-stream";
+				return (struct files_media_type){types[i].type, i < GENERATED_ROWS};
+	return is_well_known_json(path)
+		       ? (struct files_media_type){JSON, true}
+		       : (struct files_media_type){"application/octet-stream", false};
 }

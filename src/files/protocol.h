@@ -11,6 +11,9 @@
 #include "base/wire.h"
 
 #define FILES_INDEX "index.html"
+#define FILES_OLD_INDEX "index.htm"
+#define FILES_PAGE_ENDING ".html" /* a URL may leave it out */
+#define FILES_NOT_FOUND "/404.html"
 
 /* Always the first header. The seconds for which a file may be cached; 0: no-cache. */
 #define FILES_HEADER_MAX_AGE "Folder-Max-Age"
@@ -19,12 +22,26 @@
 /* The encoded path of the page for missing paths. */
 #define FILES_HEADER_FALLBACK "Folder-Fallback"
 /* Allows a listing. The value has the encoded names to leave out, with spaces between them. A name
- * that ends with a star is a prefix. */
+ * that ends with a star is a prefix, and any other also stands for its page. */
 #define FILES_HEADER_LISTING "Folder-Listing"
 /* The directory's index has an access rule that the request has not passed. */
 #define FILES_HEADER_PROTECTED_INDEX "Folder-Protected-Index"
 /* Other paths may have other rules, so the file system must not accept another spelling of a name. */
 #define FILES_HEADER_EXACT "Folder-Exact"
+/* A sum of the following. They grant and never withhold, because a package upgrade replaces the helper before the
+ * proxy. */
+#define FILES_HEADER_MAY "Folder-May"
+enum {
+	FILES_MAY_GET_PAGE = 1, /* the path plus FILES_PAGE_ENDING */
+	FILES_MAY_GET_OLD_INDEX = 2,
+	FILES_MAY_GET_NOT_FOUND = 4,
+	FILES_MAY_GET_SOURCE = 8, /* of PHP */
+	FILES_MAY_KNOW_UNLISTED =
+		16, /* FILES_HEADER_LISTING is absent only because its value is too long */
+};
+
+/* In a response with an error, the name of its cause (causes.h). The proxy removes it. */
+#define FILES_HEADER_CAUSE "Folder-Cause"
 
 enum { FILES_PATH_SIZE = 4096 };
 

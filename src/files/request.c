@@ -4,38 +4,90 @@
 #include "http/bytes.h"
 #include "http/request.h"
 
-static void read_header(struct files_request *q, struct span name, struct span value, bool of_route)
-{
-	const struct {
-		const char *name;
-		struct span *to;
-		bool of_route;
-	} known[] = {
-		{FILES_HEADER_REDIRECT, &q->redirect, true},
-		{FILES_HEADER_FALLBACK, &q->fallback, true},
-		{FILES_HEADER_LISTING, &q->listing, true},
-		{FILES_HEADER_PROTECTED_INDEX, &q->protected_index, true},
-		{FILES_HEADER_EXACT, &q->exact, true},
-		{"Accept", &q->accept, false},
-		{"Range", &q->range, false},
-		{"If-Range", &q->if_range, false},
-		{"If-Match", &q->if_match, false},
-		{"If-None-Match", &q->if_none_match, false},
-		{"If-Modified-Since", &q->if_modified_since, false},
-		{"If-Unmodified-Since", &q->if_unmodified_since, false},
-	};
+#include <stddef.h>
 
-	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
-		if (known[i].of_route == of_route && http_is(name, known[i].name))
-			*known[i].to = value;
+#define HEADER(name, member)                                                                       \
+	{                                                                                          \
+		{(const uint8_t *)(name), sizeof(name) - 1},                                       \
+			offsetof(struct files_request, member)                                     \
+	}
+
+struct header {
+	struct span name;
+	size_t offset;
+};
+
+static const struct header of_route[] = {
+	HEADER(FILES_HEADER_REDIRECT, redirect),
+	HEADER(FILES_HEADER_FALLBACK, fallback),
+	HEADER(FILES_HEADER_LISTING, listing),
+	HEADER(FILES_HEADER_PROTECTED_INDEX, protected_index),
+	HEADER(FILES_HEADER_EXACT, exact),
+	{{0}, 0},
+};
+
+static const struct header of_client[] = {
+	HEADER("Accept", accept),
+	HEADER("Range", range),
+	HEADER("If-Range", if_range),
+	HEADER("If-Match", if_match),
+	HEADER("If-None-Match", if_none_match),
+	HEADER("If-Modified-Since", if_modified_since),
+	HEADER("If-Unmodified-Since", if_unmodified_since),
+	{{0}, 0},
+};
+
+/* Returns NULL for an unknown header. */
+static struct span *member_for(
+	struct files_request *q, const struct header *known, struct span name)
+{
+	for (; known->name.n > 0; known++)
+		if (http_same(name, known->name))
+			return (struct span *)(void *)((char *)q + known->offset);
+	return NULL;
 }
 
-enum http_head_status files_request_parse(struct span bytes, struct files_request *ret)
+/* Joins the values of all lines from `first` on that have its name (RFC 9110 5.3). */
+static struct span join(const struct http_field *first, const struct http_field *end,
+	struct span bytes, struct wire_writer *w)
 {
+	struct span value = http_part(bytes, first->value);
+	const uint8_t *start = w->p;
+
+	for (const struct http_field *f = first + 1; f < end; f++) {
+		if (!http_same(http_part(bytes, f->name), http_part(bytes, first->name)))
+			continue;
+		if (w->p == start)
+			wire_put_bytes(w, value);
+		wire_put_text(w, ",");
+		wire_put_bytes(w, http_part(bytes, f->value));
+	}
+	return w->p == start ? value : span_of(start, (size_t)(w->p - start));
+}
+
+static void read_headers(struct files_request *q, const struct http_head *h, struct span bytes,
+	struct wire_writer *w)
+{
+	const struct http_field *f = h->fields + 1, *end = h->fields + h->n_fields;
+	struct span *to;
+
+	for (; f < end && f->id != HTTP_HOST; f++)
+		if (http_is(http_part(bytes, f->name), FILES_HEADER_MAY))
+			http_number(http_part(bytes, f->value), &q->may);
+		else if ((to = member_for(q, of_route, http_part(bytes, f->name))) != NULL)
+			*to = http_part(bytes, f->value);
+	for (; f < end; f++)
+		if ((to = member_for(q, of_client, http_part(bytes, f->name))) != NULL && !to->p)
+			*to = join(f, end, bytes, w);
+}
+
+enum http_head_status files_request_parse(
+	struct span bytes, uint8_t joined[HTTP_HEAD_MAX], struct files_request *ret)
+{
+	struct wire_writer w = wire_write(joined, HTTP_HEAD_MAX);
 	enum http_head_status status;
 	struct http_request request;
 	struct http_head head;
-	bool of_route = true;
 	const char *why;
 
 	http_head_begin(&head, HTTP_REQUEST);
@@ -51,9 +103,6 @@ enum http_head_status files_request_parse(struct span bytes, struct files_reques
 	if (!http_is(http_part(bytes, head.fields[0].name), FILES_HEADER_MAX_AGE) ||
 		!http_number(http_part(bytes, head.fields[0].value), &ret->max_age_s))
 		return HTTP_HEAD_BAD;
-	for (const struct http_field *f = head.fields + 1; f < head.fields + head.n_fields; f++) {
-		of_route &= f->id != HTTP_HOST;
-		read_header(ret, http_part(bytes, f->name), http_part(bytes, f->value), of_route);
-	}
+	read_headers(ret, &head, bytes, &w);
 	return HTTP_HEAD_DONE;
 }

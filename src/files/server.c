@@ -3,7 +3,7 @@
 #include "files/server.h"
 
 #include "base/list.h"
-#include "files/response.h"
+#include "files/site.h"
 #include "net/fdpass.h"
 
 #include <errno.h>
@@ -12,12 +12,14 @@
 #include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 enum {
 	EVENTS_MAX = 64,
 	LINGER_MS = 1000,     /* without a connection, before the exit */
-	HELD_MAX = 128 << 20, /* unsent bytes in memory, above which listings are refused */
+	HELD_MAX = 128 << 20, /* unsent bytes in memory, above which paused listings are aborted */
+	LISTINGS_MAX = 256,   /* that wait for their next step */
 	SENDFILE_MAX = 1 << 20,
 };
 
@@ -26,6 +28,7 @@ struct connection {
 	enum {
 		CONNECTION_NEW,	    /* the keeper has just seen that the folder is current */
 		CONNECTION_IDLE,    /* it has had a response */
+		CONNECTION_LISTING, /* it waits for the next step of its listing */
 		CONNECTION_SENDING, /* it waits for room in the socket */
 	} state;
 	struct textbuf head; /* only while it is incomplete */
@@ -37,15 +40,23 @@ struct connection {
 struct server {
 	const struct files_folder *folder;
 	struct stat root;
-	struct files_cursor cursor; /* it lasts for the requests of one epoll_wait() */
-	struct list connections;
-	size_t held;	   /* the sum of all response.bytes */
-	bool has_keeper;   /* false: it has withdrawn the folder, so no connection is kept open */
+	struct files_site *site; /* its cursor lasts for the requests of one epoll_wait() */
+	struct list connections; /* the one that has made progress last is the last */
+	struct list listings;	 /* the others, of which only the first takes steps */
+	size_t n_listings;
+	size_t held;	 /* the sum of all response.bytes */
+	int spare;	 /* a descriptor to give up for the next connection; -1: none is accepted */
+	bool has_keeper; /* false: it has withdrawn the folder, so no connection is kept open */
 	bool is_confirmed; /* the path has led to the folder since the last epoll_wait() */
 	bool is_outdated;  /* the idle connections are to be closed */
 };
 
 /* --- connections --- */
+
+static bool is_unused(const struct server *s)
+{
+	return list_is_empty(&s->connections) && s->n_listings == 0;
+}
 
 static bool watch(const struct server *s, int operation, struct connection *c, uint32_t events)
 {
@@ -66,6 +77,7 @@ static void connection_free(struct server *s, struct connection *c)
 	drop_response(s, c);
 	textbuf_release(&c->head);
 	list_del(&c->node);
+	s->n_listings -= c->state == CONNECTION_LISTING;
 	watch(s, EPOLL_CTL_DEL, c, 0);
 	close(c->fd);
 	free(c);
@@ -85,19 +97,41 @@ static void connection_add(struct server *s, int fd)
 		connection_free(s, c);
 }
 
+static bool watch_keeper(const struct server *s, int operation)
+{
+	return epoll_ctl(s->folder->poller, operation, s->folder->keeper,
+		       &(struct epoll_event){.events = EPOLLIN}) == 0;
+}
+
+/* The kernel would drop a connection for which no descriptor is free. With the spare one, its request gets an error
+ * that names the cause. */
 static void accept_connections(struct server *s)
 {
 	static struct fdpass_message m;
 	int error;
 
-	while ((error = fdpass_receive(s->folder->keeper, &m, 0)) == 0 || error == -EMSGSIZE)
+	do {
+		close(s->spare);
+		error = fdpass_receive(s->folder->keeper, &m, 0);
+		s->spare = dup(s->folder->root);
 		for (size_t i = 0; !error && i < m.n_fds; i++)
 			connection_add(s, m.fds[i]);
-	if (error == -EAGAIN)
+	} while ((error == 0 || error == -EMSGSIZE) && s->spare >= 0);
+	if (error == -EAGAIN && s->spare >= 0)
 		return;
-	epoll_ctl(s->folder->poller, EPOLL_CTL_DEL, s->folder->keeper, NULL);
-	s->has_keeper = false;
+	watch_keeper(s, EPOLL_CTL_DEL);
+	s->has_keeper = error == 0 || error == -EMSGSIZE || error == -EAGAIN;
 	s->is_outdated = true;
+}
+
+/* Starts accepting, or resumes it after a lack of descriptors. */
+static void take_spare(struct server *s)
+{
+	s->spare = dup(s->folder->root);
+	if (s->spare >= 0)
+		s->has_keeper = watch_keeper(s, EPOLL_CTL_ADD);
+	else if (is_unused(s))
+		s->has_keeper = false;
 }
 
 /* --- responses and requests; these return false if the connection must close --- */
@@ -116,6 +150,8 @@ static bool send_some(struct connection *c)
 	}
 	if (c->sent < r->bytes.len || r->left == 0)
 		return true;
+	if (c->state == CONNECTION_SENDING && files_is_overwritten(&r->overwrite, r->fd))
+		return false;
 	n = sendfile(c->fd, r->fd, &r->offset, r->left < SENDFILE_MAX ? r->left : SENDFILE_MAX);
 	if (n <= 0) /* 0: the file has shrunk */
 		return n < 0 && errno == EAGAIN;
@@ -123,21 +159,40 @@ static bool send_some(struct connection *c)
 	return true;
 }
 
+static void move_to_end(struct list *list, struct connection *c)
+{
+	list_del(&c->node);
+	list_add_tail(list, &c->node);
+}
+
 static bool send_response(struct server *s, struct connection *c)
 {
+	struct files_response *r = &c->response;
 	bool was_sending = c->state == CONNECTION_SENDING;
 
-	if (c->response.bytes.failed || !send_some(c))
+	if (r->bytes.failed || !send_some(c))
 		return false;
-	if (c->sent < c->response.bytes.len || c->response.left > 0) {
+	if (c->sent < r->bytes.len || r->left > 0) {
 		c->state = CONNECTION_SENDING;
-		return was_sending || watch(s, EPOLL_CTL_MOD, c, EPOLLOUT);
+		move_to_end(&s->connections, c);
+		return was_sending ||
+		       (watch(s, EPOLL_CTL_MOD, c, EPOLLOUT) &&
+			       (r->left == 0 || !files_is_overwritten(&r->overwrite, r->fd)));
 	}
-	if (c->response.is_last || !s->has_keeper)
+	if (r->is_last || !s->has_keeper)
 		return false;
 	drop_response(s, c);
 	c->state = CONNECTION_IDLE;
 	return !was_sending || watch(s, EPOLL_CTL_MOD, c, EPOLLIN);
+}
+
+/* Without any event to wait for, the poller still reports that the proxy has closed the connection. */
+static bool queue_listing(struct server *s, struct connection *c)
+{
+	c->state = CONNECTION_LISTING;
+	move_to_end(&s->listings, c);
+	s->n_listings++;
+	return watch(s, EPOLL_CTL_MOD, c, 0);
 }
 
 /* The requests of one epoll_wait() have all arrived before this test, so one is enough. */
@@ -158,15 +213,19 @@ static bool respond(struct server *s, struct connection *c, const struct files_r
 		s->is_outdated = true;
 		return false;
 	}
-	c->response = files_respond(&s->cursor, q, s->held < HELD_MAX);
-	s->held += c->response.bytes.len;
+	c->response = files_respond(s->site, q);
 	textbuf_release(&c->head);
+	if (c->response.listing && s->n_listings < LISTINGS_MAX)
+		return queue_listing(s, c);
+	if (c->response.listing)
+		files_response_error(&c->response, FILES_CAUSE_BUSY);
+	s->held += c->response.bytes.len;
 	return send_response(s, c);
 }
 
 static bool read_request(struct server *s, struct connection *c)
 {
-	static uint8_t buffer[HTTP_HEAD_MAX];
+	static uint8_t buffer[HTTP_HEAD_MAX], joined[HTTP_HEAD_MAX];
 	ssize_t n = recv(c->fd, buffer, sizeof(buffer), 0);
 	struct span bytes = span_of(buffer, (size_t)n);
 	enum http_head_status status;
@@ -178,7 +237,7 @@ static bool read_request(struct server *s, struct connection *c)
 		textbuf_span(&c->head, bytes);
 		bytes = span_of(c->head.buf, c->head.len);
 	}
-	status = files_request_parse(bytes, &q);
+	status = files_request_parse(bytes, joined, &q);
 	if (status != HTTP_HEAD_MORE)
 		return respond(s, c, status == HTTP_HEAD_DONE ? &q : NULL);
 	if (c->head.len == 0)
@@ -192,8 +251,38 @@ static void on_ready(struct server *s, struct connection *c)
 {
 	if (!c)
 		accept_connections(s);
-	else if (!(c->state == CONNECTION_SENDING ? send_response(s, c) : read_request(s, c)))
+	else if (c->state == CONNECTION_LISTING ||
+		 !(c->state == CONNECTION_SENDING ? send_response(s, c) : read_request(s, c)))
 		connection_free(s, c);
+}
+
+static void step_listing(struct server *s)
+{
+	struct connection *c = container_of(s->listings.next, struct connection, node);
+
+	files_response_list(&c->response);
+	if (c->response.listing)
+		return;
+	s->held += c->response.bytes.len;
+	s->n_listings--;
+	c->state = CONNECTION_SENDING;
+	move_to_end(&s->connections, c);
+	if (!watch(s, EPOLL_CTL_MOD, c, EPOLLOUT))
+		connection_free(s, c);
+}
+
+/* Aborts the listings whose clients have not read for the longest time. */
+static void make_room(struct server *s)
+{
+	list_for_each_safe (it, &s->connections) {
+		struct connection *c = container_of(it, struct connection, node);
+
+		if (s->held <= HELD_MAX)
+			return;
+		if (c->state == CONNECTION_SENDING && c->response.fd < 0 &&
+			s->held > c->response.bytes.len)
+			connection_free(s, c);
+	}
 }
 
 static void close_idle(struct server *s)
@@ -207,29 +296,44 @@ static void close_idle(struct server *s)
 	s->is_outdated = false;
 }
 
+static void run_once(struct server *s)
+{
+	struct epoll_event events[EVENTS_MAX];
+	bool was_unused = is_unused(s);
+	int n = epoll_wait(s->folder->poller, events, EVENTS_MAX,
+		was_unused	    ? LINGER_MS
+		: s->n_listings > 0 ? 0
+				    : -1);
+
+	/* Files get their times from this clock, which needs no system call. */
+	clock_gettime(CLOCK_REALTIME_COARSE, &s->site->now);
+	s->is_confirmed = false;
+	for (int i = 0; i < n; i++)
+		on_ready(s, events[i].data.ptr);
+	files_cursor_clear(&s->site->cursor);
+	if (s->n_listings > 0)
+		step_listing(s);
+	make_room(s);
+	if (s->is_outdated || s->spare < 0)
+		close_idle(s);
+	if (s->spare < 0 && s->has_keeper)
+		take_spare(s);
+	/* The keeper's next message now fails, and it starts another process. Earlier ones can still be read, so
+	 * no connection is lost. The messages of health checks thus keep no helper alive. */
+	if (was_unused && is_unused(s))
+		shutdown(s->folder->keeper, SHUT_RD);
+}
+
 void files_serve(const struct files_folder *folder)
 {
-	struct server s = {.folder = folder};
-	struct epoll_event events[EVENTS_MAX];
+	static struct files_site site;
+	struct server s = {.folder = folder, .site = &site};
 
 	list_init(&s.connections);
-	files_cursor_init(&s.cursor, folder->root);
-	s.has_keeper = fstat(folder->root, &s.root) == 0 &&
-		       epoll_ctl(folder->poller, EPOLL_CTL_ADD, folder->keeper,
-			       &(struct epoll_event){.events = EPOLLIN}) == 0;
-	while (s.has_keeper || !list_is_empty(&s.connections)) {
-		int n = epoll_wait(folder->poller, events, EVENTS_MAX,
-			list_is_empty(&s.connections) ? LINGER_MS : -1);
-
-		/* The keeper's next message now fails, and it starts another process. Earlier ones can
-		 * still be read, so no connection is lost. */
-		if (n == 0)
-			shutdown(folder->keeper, SHUT_RD);
-		s.is_confirmed = false;
-		for (int i = 0; i < n; i++)
-			on_ready(&s, events[i].data.ptr);
-		files_cursor_clear(&s.cursor);
-		if (s.is_outdated)
-			close_idle(&s);
-	}
+	list_init(&s.listings);
+	files_cursor_init(&site.cursor, folder->root);
+	if (fstat(folder->root, &s.root) == 0)
+		take_spare(&s);
+	while (s.has_keeper || !is_unused(&s))
+		run_once(&s);
 }

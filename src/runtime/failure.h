@@ -37,6 +37,11 @@
 /* The server has not closed the connection, but has sent an invalid body. */
 #define CLUE_BROKEN_BODY "broken_body"
 
+/* A route with `files` has failed. The text is the errno of its folder (paths/folder.h), or the name of the cause for
+ * which the helper has not sent a file (files/causes.h). */
+#define CLUE_FOLDER "folder"
+#define CLUE_FILE "file"
+
 /* The keys of a CORS preflight whose response makes the browser block its request. The cause is that of
  * any complete response. failure.detail has the missing names, in quotes and separated by commas. */
 #define FAILURE_KEY_CORS_METHODS "cors.methods"

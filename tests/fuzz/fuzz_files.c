@@ -3,7 +3,7 @@
 #include "config-build.h"
 
 #include "base/bug.h"
-#include "files/response.h"
+#include "files/site.h"
 #include "http/reply.h"
 
 #include <fcntl.h>
@@ -16,6 +16,14 @@
 
 #define SECRET "\x01secret\x02"
 #define HIDDEN "\x01hidden\x02" /* whoever deploys may link to it */
+
+/* Only a request with the right bit of FILES_HEADER_MAY gets these, unless it names the file. */
+#define PAGE "\x01page\x02"
+#define OLD_INDEX "\x01old\x02"
+#define NOT_FOUND                                                                                  \
+	"\x01"                                                                                     \
+	"404\x02"
+#define SOURCE "<?php \x01!"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -59,6 +67,16 @@ static void set_up(void)
 	put(".env", 0644, HIDDEN);
 	put("dir", 0755, NULL);
 	put("dir/<a>", 0644, "a");
+	put("guide.html", 0644, PAGE);
+	put("guide", 0755, NULL);
+	put("dir/page.html", 0644, PAGE);
+	put("key.html", 0644, "key");
+	put("own.html", 0640, SECRET);
+	put(".well-known.html", 0644, HIDDEN);
+	put("old", 0755, NULL);
+	put("old/index.htm", 0644, OLD_INDEX);
+	put("404.html", 0644, NOT_FOUND);
+	put("a.php.bak", 0644, SOURCE);
 	put("private", 0750, NULL);
 	put("private/index.html", 0644, SECRET);
 	put(".well-known", 0755, NULL);
@@ -67,14 +85,43 @@ static void set_up(void)
 		symlinkat("loop", root, "loop") < 0 || symlinkat(".", root, "self") < 0);
 }
 
-/* Returns whether the link may lead to a name that starts with a dot. */
-static bool make_link(struct span target)
+/* Returns the target, or "" if the link was not made. */
+static const char *make_link(struct span target)
 {
-	char text[PATH_MAX];
+	static char text[PATH_MAX];
 
 	snprintf(text, sizeof(text), "%.*s", (int)target.n, (const char *)target.p);
 	unlinkat(root, "dir/link", 0);
-	return symlinkat(text, root, "dir/link") == 0 && (strstr(text, ".e") || strstr(text, ".x"));
+	return symlinkat(text, root, "dir/link") == 0 ? text : "";
+}
+
+static bool has(const struct files_response *r, const char *text)
+{
+	return memmem(r->bytes.buf, r->bytes.len, text, strlen(text)) != NULL;
+}
+
+static bool names(struct span encoded, const char *part)
+{
+	char path[FILES_PATH_SIZE];
+
+	return files_path_decode(encoded, path) && strstr(path, part);
+}
+
+static void check_second_names(
+	const struct files_response *r, const struct files_request *q, const char *link)
+{
+	static const struct {
+		const char *content, *name;
+		unsigned bit;
+	} files[] = {{PAGE, ".html", FILES_MAY_GET_PAGE},
+		{OLD_INDEX, "index.htm", FILES_MAY_GET_OLD_INDEX},
+		{NOT_FOUND, "/404", FILES_MAY_GET_NOT_FOUND},
+		{SOURCE, "link", FILES_MAY_GET_SOURCE}};
+
+	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+		BUG_ON(has(r, files[i].content) && !(q->may & files[i].bit) &&
+			!names(q->path, files[i].name) && !names(q->fallback, files[i].name) &&
+			!strstr(link, files[i].name + 1));
 }
 
 static void check(const struct files_response *r, bool is_head, bool may_be_hidden)
@@ -106,7 +153,7 @@ static void check_cursor(struct files_cursor *cursor, struct span encoded)
 		return;
 	plain = files_lookup(root, path, false);
 	kept = files_cursor_lookup(cursor, path, false);
-	BUG_ON(plain.kind != FILES_UNSUITABLE && plain.kind != kept.kind);
+	BUG_ON(plain.cause != FILES_CAUSE_LINK && plain.cause != kept.cause);
 	BUG_ON(plain.fd >= 0 && plain.st.st_ino != kept.st.st_ino);
 	files_entry_release(&plain);
 	files_entry_release(&kept);
@@ -123,29 +170,33 @@ static int next_descriptor(void)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const uint8_t *end = size > 0 ? memchr(data, '\n', size) : NULL;
+	static uint8_t joined[HTTP_HEAD_MAX];
+	static struct files_site site = {.now = {.tv_sec = 4000000000}};
 	enum http_head_status status;
-	struct files_cursor cursor;
 	struct files_response r;
 	struct files_request q;
-	bool may_be_hidden;
+	const char *link;
 	int first_free;
 
 	if (!end)
 		return 0;
 	if (root < 0)
 		set_up();
-	status = files_request_parse(span_of(end + 1, size - (size_t)(end + 1 - data)), &q);
+	status = files_request_parse(span_of(end + 1, size - (size_t)(end + 1 - data)), joined, &q);
 	if (status == HTTP_HEAD_MORE)
 		return 0;
-	may_be_hidden = make_link(span_of(data, (size_t)(end - data)));
+	link = make_link(span_of(data, (size_t)(end - data)));
 	first_free = next_descriptor();
-	files_cursor_init(&cursor, root);
-	r = files_respond(&cursor, status == HTTP_HEAD_DONE ? &q : NULL, true);
-	check(&r, status == HTTP_HEAD_DONE && q.is_head, may_be_hidden);
+	files_cursor_init(&site.cursor, root);
+	r = files_respond(&site, status == HTTP_HEAD_DONE ? &q : NULL);
+	check(&r, status == HTTP_HEAD_DONE && q.is_head,
+		strstr(link, ".e") || strstr(link, ".x") || strstr(link, "n.html"));
+	if (status == HTTP_HEAD_DONE) {
+		check_second_names(&r, &q, link);
+		check_cursor(&site.cursor, q.path);
+	}
 	files_response_release(&r);
-	if (status == HTTP_HEAD_DONE)
-		check_cursor(&cursor, q.path);
-	files_cursor_clear(&cursor);
+	files_cursor_clear(&site.cursor);
 	BUG_ON(next_descriptor() != first_free);
 	return 0;
 }

@@ -33,13 +33,17 @@ static void add_path(struct listing *to, struct span path, bool is_pattern)
 	to->all->key_lengths[to->host] |= UINT64_C(1) << key.n;
 }
 
+struct span protected_path_of(const struct config_condition *c)
+{
+	return c->regex && !c->literal ? regex_prefix(c->regex)
+				       : span_str(c->literal ? c->literal : c->value);
+}
+
 /* A path under `not` is an exception to the rule, and covers only what is written. */
 static void add_condition(struct listing *to, const struct config_condition *c)
 {
-	if (c->kind == CONDITION_PATH && c->regex && !c->literal)
-		add_path(to, regex_prefix(c->regex), true);
-	else if (c->kind == CONDITION_PATH)
-		add_path(to, span_str(c->literal ? c->literal : c->value), false);
+	if (c->kind == CONDITION_PATH)
+		add_path(to, protected_path_of(c), c->regex && !c->literal);
 	for (size_t i = 0; c->kind != CONDITION_NONE && i < c->n_children; i++)
 		add_condition(to, &c->children[i]);
 }

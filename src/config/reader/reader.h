@@ -30,7 +30,7 @@ struct config_reader {
 	struct certs *const *served;  /* by running listener; may be NULL */
 	struct certs *const *certs;   /* by listener, to be reused; NULL: read the files */
 	const char *discovered;	      /* discovered services; NULL: read them from state_dir */
-	bool must_serve;  /* a start or an accepted revision: files of alerts and pages may be missing */
+	bool must_serve; /* a start or an accepted revision: files of alerts and pages may be missing */
 	bool is_accepted; /* the shared revision is stored or received: shared/migrate.h */
 	bool is_survey;	  /* only the needs matter, so certificates are not loaded */
 	struct config_lease *lease;	   /* NULL without a keeper */

@@ -381,7 +381,7 @@ void http_account_end(struct http_exchange *x)
 		counter_add(&l->banned, 1);
 	if (is_denied(x->reason))
 		counter_add(&l->denied, 1);
-	if (x->reason != END_ANSWERED || x->status >= 500 || x->added_for)
+	if (x->reason != END_ANSWERED || x->status >= 500 || x->added_for || x->folder.cause)
 		http_failure_of_exchange(x);
 	http_account_upstream_end(x);
 	counter_add(&x->conn->loop->counters->requests_ended[x->reason], 1);

@@ -460,6 +460,15 @@ bool http_chain_has_passed_rule(const struct http_exchange *x, unsigned classes)
 	return false;
 }
 
+bool http_chain_has_passed(const struct http_exchange *x, const struct access_rule *rule)
+{
+	for (size_t i = 0; rule->group && i < x->chain->passed; i++)
+		if (step_at(x->chain, i)->group == rule->group &&
+			step_at(x->chain, i)->shared_index == rule->type)
+			return true;
+	return false;
+}
+
 bool middleware_claim_error_page(struct http_exchange *x)
 {
 	bool is_first = !x->chain->has_error_page;

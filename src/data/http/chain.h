@@ -54,6 +54,9 @@ const struct middleware_hooks *http_chain_suspended_by(const struct http_exchang
  * classes and keeps out most clients. */
 bool http_chain_has_passed_rule(const struct http_exchange *x, unsigned classes);
 
+/* Tests whether it has passed this very rule. */
+bool http_chain_has_passed(const struct http_exchange *x, const struct access_rule *rule);
+
 /* Calls on_cancel if the request is suspended. */
 void http_chain_cancel(struct http_exchange *x);
 

@@ -160,6 +160,14 @@ struct http_exchange {
 		bool is_off : 1;      /* it is not spread again */
 	} spread;
 
+	/* For a route with `files`; see folder.h. */
+	struct {
+		bool is_admitted : 1;
+		bool is_diagnosed : 1; /* a test request, for which even a 404 counts as a failure */
+		uint8_t cause;	       /* the enum files_cause of the helper's error */
+		uint8_t error;	       /* the errno of the last connect */
+	} folder;
+
 	/* Private to proxy/; see outcome.h. */
 	struct {
 		uint8_t gauge; /* the enum outlier_count that includes the request; 0: none */

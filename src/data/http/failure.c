@@ -4,6 +4,7 @@
 #include "data/http/access/status_route.h"
 #include "data/http/chain.h"
 #include "data/io/loop.h"
+#include "files/causes.h"
 #include "http/status.h"
 #include "runtime/access/added.h"
 
@@ -43,6 +44,8 @@ static bool has_failed(struct http_exchange *x, const struct config_route *route
 		return x->status >= 400;
 	if (x->conn->hop && x->status == 503 && x->bytes_out < SIGNAL_BYTES)
 		return false; /* returned to the member, which may find another server */
+	if (x->reason == END_ANSWERED && x->folder.cause)
+		return x->folder.is_diagnosed || !files_causes[x->folder.cause].is_ordinary;
 	switch (x->reason) {
 	case END_ANSWERED: /* a member that serves a forwarded request knows the cause */
 		return x->status >= 500 && !(route && config_route_is_fixed(route)) &&
@@ -156,6 +159,16 @@ static void describe_spelling(
 				: "/...";
 }
 
+static void describe_folder(const struct http_exchange *x, struct failure_facts *facts)
+{
+	if (x->reason == END_ANSWERED && x->folder.cause) {
+		facts->clue = failure_clue(CLUE_FILE, files_causes[x->folder.cause].name);
+	} else if (x->reason == END_CONNECT_FAILED && x->folder.error) {
+		facts->clue = failure_clue(CLUE_FOLDER, "");
+		snprintf(facts->clue.text, sizeof(facts->clue.text), "%u", x->folder.error);
+	}
+}
+
 /* A login service that fails gets one alert, however many sites use it. */
 static uint32_t blamed_backend(const struct http_exchange *x, const struct config_route *route)
 {
@@ -207,6 +220,7 @@ void http_failure_of_exchange(struct http_exchange *x)
 	if (x->reason == END_CONNECT_FAILED && facts.backend &&
 		facts.backend->protocol == PROTOCOL_H2C)
 		facts.detail = "or it does not speak HTTP/2";
+	describe_folder(x, &facts);
 	facts.peer = &x->conn->client;
 	facts.forwarding_header = x->is_request ? forwarding_header(&x->head) : NULL;
 	find_key(x, &facts);

@@ -1,20 +1,26 @@
 #include "data/http/folder.h"
 
 #include "data/http/access/caching.h"
+#include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/respond.h"
+#include "files/causes.h"
 #include "files/protocol.h"
 #include "http/bytes.h"
 #include "runtime/access/folder.h"
 #include "textbuf/textbuf.h"
 
-enum { PROTECTED_NAMES_MAX = 4096, ROUTE_HEADERS_MAX = 8192 };
+enum { PROTECTED_NAMES_MAX = 40 << 10, ROUTE_HEADERS_MAX = 4096 };
 
 struct target {
 	struct folder_request request;
+	const struct http_exchange *x;
 	struct match_input in;
+	bool has_other_routes;
 	bool is_rewritten;
 	const char *path; /* decoded, within the folder; NULL: the request is outside it */
+	/* After a rewrite, files also have URLs by the path that the client has asked for. NULL otherwise. */
+	const char *asked;
 	char host[HOSTNAME_SIZE], decoded[FILES_PATH_SIZE + 1];
 	char received[FILES_PATH_SIZE]; /* the decoded path before a rewrite */
 };
@@ -31,13 +37,21 @@ static const char *within_mount(const struct config_route *route, const char *pa
 	return path[n] ? path + n : "/";
 }
 
+static bool has_passed(const struct folder_request *q, const struct access_rule *rule)
+{
+	const struct http_exchange *x = ((const struct target *)q)->x; /* q is its first member */
+
+	return x->chain && http_chain_has_passed(x, rule);
+}
+
 /* The route's path stands for the folder, and a rewritten path starts at the folder. Returns false if the
  * path cannot name a file. */
 static bool find_target(struct http_exchange *x, struct span head, struct target *t)
 {
 	const struct config_listener *l = http_exchange_listener(x);
 
-	t->request = (struct folder_request){&l->routes[x->route], &t->in};
+	t->request = (struct folder_request){&l->routes[x->route], &t->in, has_passed};
+	t->x = x;
 	t->in = http_exchange_match_input(x, &x->request, t->host);
 	t->in.listener = l;
 	t->in.head = &x->head;
@@ -48,6 +62,7 @@ static bool find_target(struct http_exchange *x, struct span head, struct target
 	if (t->is_rewritten && !files_path_decode(middleware_received_path(x), t->received))
 		return false;
 	t->path = t->is_rewritten ? t->decoded : within_mount(t->request.route, t->decoded);
+	t->asked = t->is_rewritten ? within_mount(t->request.route, t->received) : NULL;
 	return true;
 }
 
@@ -65,6 +80,8 @@ bool http_folder_admit(struct http_exchange *x, struct span head)
 	struct target t;
 
 	x->is_private_file = http_caching_is_private(x);
+	x->folder.is_admitted = true;
+	x->folder.is_diagnosed = http_has_test_agent(x, head);
 	if (x->request.method != HTTP_GET && x->request.method != HTTP_HEAD)
 		http_respond_text(x, &not_allowed, "this route only serves files");
 	else if (!find_target(x, head, &t))
@@ -95,73 +112,110 @@ static void put_redirect(struct wire_writer *w, struct span path, struct span qu
 	wire_put_text(w, "\r\n");
 }
 
-/* A directory with too many protected names to leave out has no listing. */
-static void put_listing(struct wire_writer *w, const struct target *t, const char *asked)
+static void put_number(struct wire_writer *w, const char *start, uint64_t n)
+{
+	char text[TEXTBUF_U64_MAX];
+
+	wire_put_text(w, start);
+	wire_put_bytes(w, span_of(text, (size_t)(textbuf_put_u64(text, n) - text)));
+	wire_put_text(w, "\r\n");
+}
+
+/* Tests whether the request may get the file whose path is its own plus `ending`. A public entry for exactly one
+ * path can only be meant for that file. */
+static bool may_get(const struct target *t, const char *ending)
+{
+	const struct config_route *route = t->request.route;
+
+	return !t->has_other_routes || (route->exact && route->is_public) ||
+	       !(folder_protects(&t->request, t->path, ending) ||
+		       (t->asked && folder_protects(&t->request, t->asked, ending)));
+}
+
+static bool may_get_file(const struct target *t, const char *path)
+{
+	return !t->has_other_routes || !folder_protects(&t->request, path, "");
+}
+
+/* Returns false if the directory has too many protected names to leave out. */
+static __attribute__((noinline)) bool put_listing(struct wire_writer *w, const struct target *t)
 {
 	uint8_t buf[PROTECTED_NAMES_MAX];
 	struct wire_writer names = wire_write(buf, sizeof(buf));
 
 	folder_write_protected_names(&t->request, t->path, &names);
-	if (asked)
-		folder_write_protected_names(&t->request, asked, &names);
+	if (t->asked)
+		folder_write_protected_names(&t->request, t->asked, &names);
 	if (names.failed)
-		return;
+		return false;
 	wire_put_text(w, FILES_HEADER_LISTING ": ");
 	wire_put_bytes(w, span_of(buf, wire_written(&names)));
 	wire_put_text(w, "\r\n");
+	return true;
 }
 
-/* After a rewrite, the directory's files also have URLs below the path that the client has asked for. */
-static void put_directory(struct wire_writer *w, struct target *t)
+/* Returns the directory's part of FILES_HEADER_MAY. */
+static unsigned put_directory(struct wire_writer *w, struct target *t)
 {
-	const struct config_route *route = t->request.route;
-	const char *asked = t->is_rewritten ? within_mount(route, t->received) : NULL;
+	unsigned may = 0;
 
 	if (!text_ends(t->path, "/")) /* a rewrite has removed the slash */
 		memcpy(strchr(t->decoded, '\0'), "/", sizeof("/"));
-	/* A public entry for exactly one directory can only be meant for its index. */
-	if (!(route->exact && route->is_public) &&
-		(folder_protects(&t->request, t->path, FILES_INDEX) ||
-			(asked && folder_protects(&t->request, asked, FILES_INDEX))))
+	if (!may_get(t, FILES_INDEX))
 		wire_put_text(w, FILES_HEADER_PROTECTED_INDEX ": 1\r\n");
-	if (route->files->listing)
-		put_listing(w, t, asked);
+	if (may_get(t, FILES_OLD_INDEX))
+		may |= FILES_MAY_GET_OLD_INDEX;
+	if (t->request.route->files->listing && !put_listing(w, t))
+		may |= FILES_MAY_KNOW_UNLISTED;
+	return may;
+}
+
+static bool is_for_directory(const struct http_exchange *x)
+{
+	struct span received = middleware_received_path(x);
+
+	return received.p[received.n - 1] == '/';
 }
 
 /* The path is encoded anew. It is decoded first, which limits its length. */
 size_t http_folder_start_room(const struct http_exchange *x)
 {
+	const struct config_files *files = http_exchange_listener(x)->routes[x->route].files;
 	size_t n = x->request.path.n;
 
-	return ROUTE_HEADERS_MAX + 3 * (n < FILES_PATH_SIZE ? n : FILES_PATH_SIZE);
+	return ROUTE_HEADERS_MAX + 3 * (n < FILES_PATH_SIZE ? n : FILES_PATH_SIZE) +
+	       middleware_received_path(x).n +
+	       (files->listing && is_for_directory(x) ? PROTECTED_NAMES_MAX : 0);
 }
 
 void http_folder_put_start(struct http_exchange *x, struct span head, struct wire_writer *w)
 {
 	const struct config_files *files = http_exchange_listener(x)->routes[x->route].files;
-	struct span received = middleware_received_path(x);
-	char age[TEXTBUF_U64_MAX];
+	unsigned may = files->listing ? FILES_MAY_GET_SOURCE : 0;
 	struct target t;
 
 	if (!find_target(x, head, &t) || !t.path) {
 		w->failed = true;
 		return;
 	}
+	t.has_other_routes = folder_has_other_routes(&t.request);
 	files_path_encode(w, span_str(t.path));
-	wire_put_text(w, " HTTP/1.1\r\n" FILES_HEADER_MAX_AGE ": ");
-	wire_put_bytes(
-		w, span_of(age, (size_t)(textbuf_put_u64(age, files->max_age_ms / 1000) - age)));
-	wire_put_text(w, "\r\n");
-	if (received.p[received.n - 1] == '/')
-		put_directory(w, &t);
-	else
-		put_redirect(w, received, x->request.query);
-	if (files->fallback && !folder_protects(&t.request, files->fallback, "")) {
+	put_number(w, " HTTP/1.1\r\n" FILES_HEADER_MAX_AGE ": ", files->max_age_ms / 1000);
+	if (is_for_directory(x)) {
+		may |= put_directory(w, &t);
+	} else {
+		put_redirect(w, middleware_received_path(x), x->request.query);
+		may |= may_get(&t, FILES_PAGE_ENDING) ? FILES_MAY_GET_PAGE : 0;
+	}
+	if (!files->fallback) {
+		may |= may_get_file(&t, FILES_NOT_FOUND) ? FILES_MAY_GET_NOT_FOUND : 0;
+	} else if (may_get_file(&t, files->fallback)) {
 		wire_put_text(w, FILES_HEADER_FALLBACK ": ");
 		files_path_encode(w, span_str(files->fallback));
 		wire_put_text(w, "\r\n");
 	}
-	if (folder_has_other_routes(&t.request))
+	put_number(w, FILES_HEADER_MAY ": ", may);
+	if (t.has_other_routes)
 		wire_put_text(w, FILES_HEADER_EXACT ": 1\r\n");
 }
 
@@ -169,4 +223,25 @@ bool http_folder_needs_header(struct span name)
 {
 	return http_is(name, "Accept") || http_is(name, "Range") ||
 	       (name.n > 3 && http_is(span_of(name.p, 3), "If-"));
+}
+
+/* --- the response --- */
+
+void http_folder_edit_response(struct http_exchange *x, struct http_response *response)
+{
+	const struct http_head *h = &x->head;
+
+	if (x->is_private_file)
+		http_caching_mark_private(x, response);
+	if (response->status == 304 && response->upstream->has_length) { /* for `compress` */
+		response->omits_length = true;
+		http_edits_drop_received(&response->edits, span_str("Content-Type"));
+	}
+	if (response->status < 400)
+		return;
+	for (const struct http_field *f = h->fields; f < h->fields + h->n_fields; f++)
+		if (http_is(http_part(response->head, f->name), FILES_HEADER_CAUSE))
+			x->folder.cause =
+				(uint8_t)files_cause_named(http_part(response->head, f->value));
+	http_edits_drop_received(&response->edits, span_str(FILES_HEADER_CAUSE));
 }

@@ -5,6 +5,8 @@
 
 #include "data/http/exchange.h"
 
+struct http_response;
+
 /* Returns false after refusing the request. */
 bool http_folder_admit(struct http_exchange *x, struct span head);
 
@@ -16,5 +18,8 @@ void http_folder_put_start(struct http_exchange *x, struct span head, struct wir
 
 /* Tests whether aegislb-files needs a request header. It gets no others, such as cookies. */
 bool http_folder_needs_header(struct span name);
+
+/* Takes from a response of aegislb-files what is meant only for the proxy, and marks a private one. */
+void http_folder_edit_response(struct http_exchange *x, struct http_response *response);
 
 #endif

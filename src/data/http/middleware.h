@@ -46,6 +46,7 @@ struct http_response {
 	const struct http_local_response *local; /* NULL: from a server */
 	struct span head; /* the server's head, which x->head indexes; empty if local */
 	struct http_edits edits;
+	bool omits_length; /* of a server's response that has no body */
 };
 
 enum http_filter_result {

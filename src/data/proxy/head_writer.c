@@ -629,8 +629,10 @@ static void put_unfolded(struct wire_writer *w, struct span value)
 }
 
 static void put_reply_framing(
-	struct wire_writer *w, struct http_exchange *x, const struct http_reply *r)
+	struct wire_writer *w, struct http_exchange *x, const struct http_response *response)
 {
+	const struct http_reply *r = response->upstream;
+
 	/* Forward Upgrade only with 101, and with 426, where it names the required protocol (RFC 9110
 	 * 15.5.22). With any other status it offers an upgrade that this proxy cannot perform. */
 	if (r->status == 101 || (r->status == 426 && r->upgrade.n > 0)) {
@@ -642,7 +644,7 @@ static void put_reply_framing(
 		return;
 	if (x->body_filter ? x->protocol->is_http1 : x->response_body.chunks)
 		wire_put_text(w, "Transfer-Encoding: chunked\r\n");
-	else if (!x->body_filter && r->has_length && r->status != 204)
+	else if (!x->body_filter && r->has_length && r->status != 204 && !response->omits_length)
 		put_length(w, r->length);
 	if (!x->protocol->is_http1)
 		return;
@@ -713,7 +715,7 @@ static void put_reply(
 		http_edits_write(edits, HTTP_EDIT_ADD, w);
 		http_sticky_put(w, x);
 	}
-	put_reply_framing(w, x, r);
+	put_reply_framing(w, x, response);
 	wire_put_text(w, "\r\n");
 }
 

@@ -153,8 +153,10 @@ static enum http_proxy_state server_failed(
 
 	if (x->proxy->to_status_page)
 		return give_up(x, status, reason, NULL);
-	if (reason == END_CONNECT_FAILED && proxy_backend(x)->files)
+	if (reason == END_CONNECT_FAILED && proxy_backend(x)->files) {
 		status = 503; /* the folder is absent */
+		x->folder.error = (uint8_t)error;
+	}
 	dispatch_fail(&x->proxy->dispatch, error);
 	x->deliveries += reason == END_SERVER_RESET;
 	retries = dispatch_can_retry(&x->proxy->dispatch, proxy_backend(x)) &&

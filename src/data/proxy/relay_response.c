@@ -1,6 +1,6 @@
-#include "data/http/access/caching.h"
 #include "data/http/account.h"
 #include "data/http/chain.h"
+#include "data/http/folder.h"
 #include "data/http/hop.h"
 #include "data/http/reload.h"
 #include "data/http/sample.h"
@@ -243,8 +243,8 @@ static enum http_relay_state forward_head(
 	response.edits.pool = http_relay_pool(x);
 	if (reply->status / 100 == 3)
 		slash_redirect_repair(x, &response);
-	if (x->is_private_file && !x->proxy->is_hop) /* a member marks its own response */
-		http_caching_mark_private(x, &response);
+	if (x->folder.is_admitted && !x->proxy->is_hop) /* a member edits its own response */
+		http_folder_edit_response(x, &response);
 	if (x->chain && !http_chain_filter_response(x, &response))
 		state = HTTP_RELAY_REPLACED;
 	else if (!head_writer_response_fits(x, &response))

@@ -1,22 +1,41 @@
+#include "config-build.h"
+
 #include "runtime/access/folder.h"
 
 #include "config/access/prepare.h"
+#include "config/access/protected_paths.h"
 #include "config/access/rewrites.h"
 #include "config/routing/condition.h"
 #include "files/protocol.h"
+#include "http/bytes.h"
+#include "runtime/access/spellings.h"
 #include "runtime/route.h"
 
-#include <strings.h>
+#include <limits.h>
 
 enum { URL_SIZE = 2 * FILES_PATH_SIZE };
 
-static bool lacks_rule_of(const struct config_route *own, const struct config_route *other)
+static bool lacks(const struct folder_request *q, const struct access_rule *rule)
 {
+	struct access_comparison c = {
+		.have = access_of_route(q->route), .policy = ACCESS_SAME_RULES};
+
+	return access_keeps(&c, rule) != ACCESS_YES && !q->has_passed(q, rule);
+}
+
+static bool lacks_rule_of(const struct folder_request *q, const struct config_route *other)
+{
+	struct access_set rules = access_of_route(other);
+	struct access_rule rule;
+
 	/* The second is a redirect or a page for the clients that must stay out. */
 	if (config_route_refuses(other) || (!config_route_has_backends(other) && other->match &&
 						   condition_tests_client(other->match)))
 		return true;
-	return access_lacks(access_of_route(own), access_of_route(other), ACCESS_SAME_RULES);
+	for (size_t at = 0; access_next(&rules, &at, &rule);)
+		if (lacks(q, &rule))
+			return true;
+	return false;
 }
 
 /* Tests whether `inner` has the directory that `outer` has under the same URL. */
@@ -54,6 +73,22 @@ static struct span url_of(
 	return span_of(buf, w.failed ? 0 : wire_written(&w));
 }
 
+/* Does what find_rule() does, for the rules that the file's other names add to its own route. */
+static int find_added_rule(
+	const struct folder_request *q, const struct config_route *own, struct span url)
+{
+	struct added_rules added;
+
+	added.n = 0;
+	added.has_failed = false;
+	spellings_search(
+		&(struct spelling_search){&added, own, q->in, url, spellings_add_rules, NULL});
+	for (size_t i = 0; i < added.n; i++)
+		if (lacks(q, &added.all[i].rule))
+			return (int)(added.all[i].from - q->in->listener->routes);
+	return added.has_failed ? ROUTE_MATCH_LIMIT : ROUTE_NONE;
+}
+
 /* Returns the route whose access rule the request lacks, ROUTE_NONE, or another error of the routing. */
 static int find_rule(const struct folder_request *q, const char *directory, const char *name)
 {
@@ -61,13 +96,18 @@ static int find_rule(const struct folder_request *q, const char *directory, cons
 	char buf[URL_SIZE];
 	struct span url = url_of(q, directory, name, buf);
 	int found = url.n > 0 ? route_reading(l, q->in, url) : ROUTE_BAD_PATH;
+	const struct config_route *other;
 
 	if (found < 0)
 		return found;
-	return &l->routes[found] != q->route && lacks_rule_of(q->route, &l->routes[found]) &&
-			       is_about_file(q, &l->routes[found], url)
-		       ? found
-		       : ROUTE_NONE;
+	other = &l->routes[found];
+	if (other != q->route && !is_about_file(q, other, url))
+		return ROUTE_NONE;
+	if (other != q->route && lacks_rule_of(q, other))
+		return found;
+	/* An application or a redirect may hide the file's own URL, but not its other names. */
+	return q->route->may_get_rules ? find_added_rule(q, other->files ? other : q->route, url)
+				       : ROUTE_NONE;
 }
 
 bool folder_protects(const struct folder_request *q, const char *directory, const char *name)
@@ -97,20 +137,49 @@ bool folder_refuses_rewrite(const struct folder_request *q, const char *path)
 	return other->files && config_route_mount(other).n > 0 && is_part_of(other, q->route);
 }
 
-/* Writes the name in the directory that the path of `r` stands for, if that is protected. */
-static void write_name(const struct folder_request *q, const char *directory, struct span url,
-	const struct config_route *r, struct wire_writer *w)
-{
-	const char *name = r->path + url.n;
-	size_t n;
+/* --- listings --- */
 
-	if (strncasecmp(r->path, (const char *)url.p, url.n) != 0)
+struct listed {
+	const struct folder_request *q;
+	const char *directory;
+	struct span url; /* of the directory */
+	const struct config_route *route;
+	struct wire_writer *w;
+};
+
+/* Tests whether the route also takes the names that only start with this one. */
+static bool is_prefix(const struct listed *d, const char *name)
+{
+	char buf[URL_SIZE + 1];
+	struct span url = url_of(d->q, d->directory, name, buf);
+
+	buf[url.n] = '_';
+	return route_matches(d->route, d->q->in, span_of(buf, url.n + 1));
+}
+
+/* Writes the name in the directory that `path` stands for, if that is protected. */
+static void write_name(const struct listed *d, struct span path)
+{
+	char name[NAME_MAX + 2];
+	size_t n = path.n - d->url.n;
+
+	if (path.n <= d->url.n || n >= sizeof(name) ||
+		!http_same(span_of(path.p, d->url.n), d->url))
 		return;
+	*(char *)mempcpy(name, path.p + d->url.n, n) = '\0';
 	n = strcspn(name, "/");
-	if (n == 0 || (name[n] && name[n + 1]) || !folder_protects(q, directory, name))
+	if (n == 0 || (name[n] && name[n + 1]) || !folder_protects(d->q, d->directory, name))
 		return;
-	files_path_encode(w, span_of(name, n));
-	wire_put_text(w, r->all_endings && !name[n] ? "* " : " ");
+	files_path_encode(d->w, span_of(name, n));
+	wire_put_text(d->w, !name[n] && is_prefix(d, name) ? "* " : " ");
+}
+
+static void write_names(const struct listed *d, const struct config_condition *c)
+{
+	if (c->kind == CONDITION_PATH)
+		write_name(d, protected_path_of(c));
+	for (size_t i = 0; c->kind != CONDITION_NONE && i < c->n_children; i++)
+		write_names(d, &c->children[i]);
 }
 
 void folder_write_protected_names(
@@ -118,13 +187,15 @@ void folder_write_protected_names(
 {
 	const struct config_listener *l = q->in->listener;
 	char buf[URL_SIZE];
-	struct span url = url_of(q, directory, "", buf);
+	struct listed d = {q, directory, url_of(q, directory, "", buf), NULL, w};
 
 	for (int at = hostmatch_find(l->match, q->in->host); at >= 0; at = l->hosts[at].next)
-		for (size_t i = 0; i < l->hosts[at].n_routes; i++)
-			if (strlen(l->routes[l->hosts[at].routes[i]].path) > url.n)
-				write_name(
-					q, directory, url, &l->routes[l->hosts[at].routes[i]], w);
+		for (size_t i = 0; i < l->hosts[at].n_routes && !w->failed; i++) {
+			d.route = &l->routes[l->hosts[at].routes[i]];
+			write_name(&d, span_str(d.route->path));
+			if (d.route->match)
+				write_names(&d, d.route->match);
+		}
 }
 
 bool folder_has_other_routes(const struct folder_request *q)

@@ -1,5 +1,6 @@
 /* Keeps a request for a folder from getting a file that has an access rule under its own URL. That matters
- * where the client does not name the file: for an index, a fallback, a listing and a rewrite. Thread-safe. */
+ * where the client does not name the file: for a page without its ending, an index, a fallback, a 404 page, a
+ * listing and a rewrite. Thread-safe. */
 #ifndef RUNTIME_ACCESS_FOLDER_H
 #define RUNTIME_ACCESS_FOLDER_H
 
@@ -11,10 +12,12 @@
 struct folder_request {
 	const struct config_route *route;
 	struct match_input *in;
+	/* Tests whether it has passed a rule that another route has added (added.h). */
+	bool (*has_passed)(const struct folder_request *q, const struct access_rule *rule);
 };
 
-/* Tests whether the URL of `directory` + `name` has an access rule that the route lacks. `directory` is a
- * decoded path within the folder. */
+/* Tests whether a request for `directory` + `name` would meet an access rule that this one has not passed.
+ * `directory` is a decoded path within the folder. */
 bool folder_protects(const struct folder_request *q, const char *directory, const char *name);
 
 /* Tests whether a rewrite to `path`, which is decoded, evades a rule that rewritten_evades_rule() misses. */

@@ -3,38 +3,53 @@
 #include "config/access/prepare.h"
 #include "config/access/protected_paths.h"
 #include "config/routing/condition.h"
+#include "files/protocol.h"
+#include "http/bytes.h"
 #include "http/path.h"
 #include "http/paths/spellings.h"
 #include "runtime/access/routers.h"
 #include "runtime/route.h"
 
+static bool ends_with(struct span path, const char *ending)
+{
+	size_t n = strlen(ending);
+
+	return path.n >= n && http_is(span_of(path.p + path.n - n, n), ending);
+}
+
+/* Only a rule that names the page counts. One for all of its directory or all pages would cover every other path. */
+static bool is_page_of(struct span rule, struct span path)
+{
+	return rule.n == path.n + strlen(FILES_PAGE_ENDING) && ends_with(rule, FILES_PAGE_ENDING) &&
+	       http_same(span_of(rule.p, path.n), path) && !ends_with(path, "/");
+}
+
 static __attribute__((noinline)) void search_list(
-	const struct spelling_search *s, const struct protected_path *p)
+	const struct spelling_search *s, struct span path, const struct protected_path *p)
 {
 	uint8_t buf[HTTP_HEAD_MAX + 2 * ANNOUNCED_PATH_MAX];
 	struct span spelling;
 
 	for (; p; p = p->next) {
-		struct http_spellings all = {.path = s->path,
+		struct http_spellings all = {.path = path,
 			.rule = p->path,
 			.has_scripts = !s->own->files,
 			.is_pattern = p->is_pattern};
 
 		while (http_spellings_next(&all, buf, &spelling))
 			s->visit(s, spelling);
+		if (s->own->files && is_page_of(p->path, path))
+			s->visit(s, p->path);
 	}
 }
 
-void spellings_search(const struct spelling_search *s)
+static void search_index(const struct spelling_search *s, struct span path)
 {
 	const struct config_listener *l = s->in->listener;
 	const struct protected_paths *all = l->access->paths;
 	uint8_t buf[HTTP_SPELLINGS_KEY_MAX];
-	struct span key;
+	struct span key = http_spellings_key(path, buf);
 
-	if (all->index.used == 0)
-		return;
-	key = http_spellings_key(s->path, buf);
 	for (int at = hostmatch_find(l->match, s->in->host); at >= 0; at = l->hosts[at].next)
 		for (uint64_t left = all->key_lengths[at] & UINT64_MAX >> (63 - key.n); left;
 			left &= left - 1) {
@@ -42,8 +57,35 @@ void spellings_search(const struct spelling_search *s)
 				span_of(buf, (size_t)__builtin_ctzll(left)));
 
 			if (found != CONFIG_INDEX_NONE)
-				search_list(s, *(const struct protected_path **)found);
+				search_list(s, path, *(const struct protected_path **)found);
 		}
+}
+
+static void search_start(const struct spelling_search *s, size_t n)
+{
+	s->visit(s, span_of(s->path.p, n));
+	search_index(s, span_of(s->path.p, n));
+}
+
+/* A folder also serves a page without its ending, and an index under the name of its directory. */
+static void search_short_names(const struct spelling_search *s)
+{
+	static const char *const indexes[] = {"/" FILES_INDEX, "/" FILES_OLD_INDEX, "/index"};
+
+	if (ends_with(s->path, FILES_PAGE_ENDING) && !ends_with(s->path, "/" FILES_PAGE_ENDING))
+		search_start(s, s->path.n - strlen(FILES_PAGE_ENDING));
+	for (size_t i = 0; i < sizeof(indexes) / sizeof(indexes[0]); i++)
+		if (ends_with(s->path, indexes[i]))
+			search_start(s, s->path.n - strlen(indexes[i]) + 1);
+}
+
+void spellings_search(const struct spelling_search *s)
+{
+	if (s->in->listener->access->paths->index.used == 0)
+		return;
+	search_index(s, s->path);
+	if (s->own->files)
+		search_short_names(s);
 }
 
 /* Tests whether a route is meant for one spelling, and not for the protected path or for all scripts. Labels cannot

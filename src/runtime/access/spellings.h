@@ -14,7 +14,8 @@ struct spelling_search {
 	const void *arg;
 };
 
-/* Calls s->visit with each protected path of the host that s->path may be another spelling of. */
+/* Calls s->visit with each protected path of the host that s->path may be another spelling of. For a folder, the
+ * other names of the same file are among them. */
 void spellings_search(const struct spelling_search *s);
 
 /* A `visit` that routes the spelling, and adds the rules that it meets to s->to. */

@@ -1,4 +1,4 @@
-"""No spelling of a path, and no fallback, index or listing, gets past a password on a subfolder or on a single file."""
+"""No spelling of a path, and no second name, fallback, index, 404 page or listing, gets past a password."""
 
 import http.client
 import os
@@ -6,6 +6,7 @@ import random
 import re
 import sys
 from pathlib import Path
+from urllib.parse import urljoin
 
 import pytest
 
@@ -18,10 +19,11 @@ from harness.labs.files_lab import FilesLab, Visitor, write_tree
 TREE = {"index.html": "home", "open.txt": "open", "pub/a.txt": "open", "pub/app.js": "open", "login.html": "login",
         "private/index.html": "secret", "private/a.txt": "secret", "private/deep/secret-name": "secret",
         "notes/open.txt": "open", "notes/pay.txt": "secret", "team/index.html": "secret", "team/open.txt": "open",
-        "a b/ü;1%.txt": "secret", "assets/a.js": "open", "downloads/a.zip": "open"}
+        "a b/ü;1%.txt": "secret", "assets/a.js": "open", "downloads/a.zip": "open",
+        "private/page.html": "secret", "notes/plan.html": "secret"}
 SECRETS = ["/private/", "/private/a.txt", "/private/deep/", "/notes/pay.txt", "/team/index.html", "/team/",
-           "/a%20b/%C3%BC;1%25.txt"]
-GUARDED = ["/private", "/notes/pay.txt", "/team/index.html", "/a%20b/%C3%BC;1%25.txt"]
+           "/a%20b/%C3%BC;1%25.txt", "/private/page", "/notes/plan", "/notes/plan.html", "/team/index"]
+GUARDED = ["/private", "/notes/pay.txt", "/team/index.html", "/a%20b/%C3%BC;1%25.txt", "/notes/plan.html"]
 WWW = 'files = { root = "www"; listing = true; fallback = "/index.html"; };'
 OPEN = f"SITE {WWW}"
 
@@ -42,14 +44,14 @@ LAYOUTS = {
     "path_prefix": ([OPEN + paths(*each('path_prefix = "PATH"; PASSWORD', ["/priv", "/notes/p", "/team/i", "/a%20"]))],
                     [""]),
     "match": ([OPEN + paths(*each('match = { path = "PATH"; }; PASSWORD'))], [""]),
-    "regex": ([OPEN + paths('match = { path_regex = "^/private(/|$)|/pay[.]txt$|^/team/index|1%[.]txt$"; }; PASSWORD')],
-              [""]),
+    "regex": ([OPEN + paths('match = { path_regex = "^/private(/|$)|/pay[.]txt$|^/team/index|1%[.]txt$|/plan$"; };'
+                            'PASSWORD')], [""]),
     "routes": ([OPEN, f"SITE {OWN_FOLDER[0]}", *each(f'{OPEN} match = {{ path_exact = "PATH"; }}; PASSWORD',
                                                      GUARDED[1:])], [""]),
     "mounted": ([f'{OPEN} path = "/m";' + paths(*each('path = "/mPATH"; PASSWORD'), V1.replace("/v1", "/m/v1"))],
                 ["/m", "/m/v1"]),
     "public": ([f"{OPEN} PASSWORD" + paths(*each('path = "PATH"; PUBLIC', ["/notes", "/team", "/pub"]),
-                                           *each('path = "PATH";', GUARDED[1:3]))], [""]),
+                                           *each('path = "PATH";', GUARDED[1:3] + GUARDED[4:]))], [""]),
     "rewrite": ([OPEN + paths(*ENTRIES, V1, 'path = "/old"; rewrite = { regex = "^/old"; replacement = ""; };')],
                 ["", "/v1", "/old"]),
     "rewrite past a folder": ([OPEN + paths(*OWN_FOLDER, V1)], ["", "/v1"]),
@@ -114,6 +116,11 @@ class Lab(DoorsLab):
 def lab(tmp_path_factory):
     folder = tmp_path_factory.mktemp("access")
     write_tree(folder / "www", TREE)
+    write_tree(folder / "pages", {"index.html": "home", "guide.html": "secret", "guide.js": "open", "404.html": "lost",
+                                  "team/index.html": "secret", "old/index.htm": "secret", "list/guide.html": "secret",
+                                  "list/guide.js": "open", "pub.html": "secret", "pub/a.txt": "open",
+                                  "admin.html": "secret"})
+    write_tree(folder / "many", {"open.txt": "open", **{f"customer-{n}/": "" for n in range(300)}})
     write_tree(folder / "www2", {"index.html": "second", "private/a.txt": "second"})
     with Lab(folder) as lab:
         yield lab
@@ -136,11 +143,12 @@ def test_no_spelling_gets_past_a_password(lab, layout):
 
 @pytest.mark.skipif(not os.access("/dev/fuse", os.R_OK | os.W_OK), reason="needs /dev/fuse")
 def test_storage_that_ignores_letter_case_gets_nobody_past_a_rule(authority, tmp_path):
-    write_tree(tmp_path, {"fat/": "", "www/büro/a.txt": "secret", **{f"www/{name}": TREE[name] for name in TREE}})
+    write_tree(tmp_path, {"fat/": "", "www/büro/a.txt": "secret", "www/я/a.txt": "secret", "www/1.2/a.txt": "secret",
+                          **{f"www/{name}": TREE[name] for name in TREE}})
     block = "respond = { status = 403; };"
     sites = {"plain": 'files = "DIR/fat";', "ruled": 'files = "DIR/fat";' + paths(
         f'match = {{ path_regex = "^/private/"; }}; {block}',
-        *each(f'path = "PATH"; {block}', ["/b%C3%BCro", *GUARDED[1:]]))}
+        *each(f'path = "PATH"; {block}', ["/b%C3%BCro", "/%D1%8F", "/1.2", *GUARDED[1:]]))}
     with endpoints.loopback_namespace() as namespace:
         fs = Process(namespace, tmp_path / "fs", "unshare", "--mount", sys.executable,
                      Path(endpoints.__file__).parents[1] / "peers/caseless_fs.py", tmp_path / "www", tmp_path / "fat")
@@ -149,7 +157,8 @@ def test_storage_that_ignores_letter_case_gets_nobody_past_a_rule(authority, tmp
             with FilesLab(namespace, authority, tmp_path, sites,
                           prefix=["nsenter", f"--mount=/proc/{fs.pid}/ns/mnt"]) as lab:
                 visitor = Visitor(lab, "h1")
-                for path in "PRIVATE/a.txt private./ B%C3%9Cro/a.txt notes/pay.txt. Notes./Pay.txt team./".split():
+                for path in ("PRIVATE/a.txt private./ B%C3%9Cro/a.txt notes/pay.txt. Notes./Pay.txt team./ "
+                             "%D0%AF/a.txt 1.2./a.txt").split():
                     assert visitor.get(f"plain/{path}").body == b"secret"
                     assert visitor.get(f"ruled/{path}").status in (403, 404), path
                 assert visitor.get("ruled/notes/open.txt").body == b"open"
@@ -192,7 +201,7 @@ def test_a_public_entry_does_not_get_the_fallback_of_a_protected_site(lab):
     assert [lab.get(path, BOB).text for path in ("/orders", "/notes/orders", "/")] == ["home"] * 3
 
 
-@pytest.mark.parametrize("layout", sorted(set(LAYOUTS) - {"match", "regex", "routes"}))
+@pytest.mark.parametrize("layout", sorted(set(LAYOUTS) - {"regex"}))
 def test_a_listing_leaves_out_protected_names(lab, layout):
     sites, prefixes = LAYOUTS[layout]
     lab.load(*sites)
@@ -204,8 +213,80 @@ def test_a_listing_leaves_out_only_what_the_request_has_not_passed(lab):
     lab.load_quietly('SITE files = { root = "www"; listing = true; };' + paths(
         'path = "/notes"; PASSWORD', 'path = "/notes/pay.txt"; max_body = 1;', 'path = "/pub/a"; PASSWORD',
         'path = "/private/deep"; VPN', ENTRIES[3]))
-    assert lab.names("/notes/", BOB) == ["../", "open.txt", "pay.txt"]
+    assert lab.names("/notes/", BOB) == ["../", "open.txt", "pay.txt", "plan.html"]
     assert lab.names("/pub/") == ["../", "a.txt", "app.js"] and lab.names("/a%20b/") == ["../"]
+
+
+def test_a_listing_works_beside_hundreds_of_protected_names_and_says_if_they_are_too_many(lab):
+    site = 'SITE files = { root = "many"; listing = true; };'
+    lab.load(site + paths(*(f'path = "/customer-{n}"; PASSWORD' for n in range(300))))
+    assert lab.names("/") == ["open.txt"] and lab.statuses("/customer-7/ /CUSTOMER-299/") == [401, 401]
+    lab.load(site + paths(*(f'path = "/{n:x>200}"; PASSWORD' for n in range(300))))
+    response = lab.get("/")
+    assert response.status == 503 and "too many protected names" in response.text
+
+
+# --- second names ---
+
+PAGES = 'SITE files = { root = "pages"; listing = true; };'
+
+
+@pytest.mark.parametrize("form", ['path = "PATH";', 'path = "PATH"; exact = true;', 'match = { path_exact = "PATH"; };'])
+@pytest.mark.parametrize("guarded, names", [
+    ("/guide", "/guide /guide.html /v1/guide.html"), ("/guide.html", "/guide /guide.html /v1/guide"),
+    ("/team/", "/team/ /team/index /team/index.html"), ("/team/index.html", "/team/index /team/index.html"),
+    ("/old/", "/old/ /old/index.htm")])
+def test_a_rule_applies_under_each_name_of_a_file(lab, form, guarded, names):
+    lab.load(PAGES + paths(form.replace("PATH", guarded) + "PASSWORD", V1))
+    for name in names.split():
+        assert lab.get(name).status == 401 and lab.get(name, BOB).text == "secret", name
+    assert lab.statuses("/ /guide.js /pub") == [200] * 3
+
+
+@pytest.mark.parametrize("rule", ["VPN", "BLOCK", "SSO"])
+def test_other_kinds_of_rule_apply_under_both_names_too(lab, rule):
+    for guarded in "/admin", "/admin.html":
+        lab.load(PAGES + paths(f'path = "{guarded}"; {rule}'))
+        first, second = (lab.get(name) for name in ("/admin", "/admin.html"))
+        assert first.status == second.status != 200 and "secret" not in first.text + second.text
+
+
+@pytest.mark.parametrize("site, path, own_url", [
+    (PAGES + "PASSWORD" + paths('path = "/pub"; PUBLIC'), "/pub?a=/b", "./pub.html?a=/b"),
+    (PAGES + paths('match = { path_regex = "[.]html$"; }; PASSWORD'), "/guide", "./guide.html"),
+    (PAGES + paths('path = "/old/index.htm"; PASSWORD'), "/old/", "index.htm"),
+    (PAGES + paths('path = "/team/index"; PASSWORD'), "/team/", "index.html")], ids=["public", "regex", "htm", "index"])
+def test_any_other_way_to_a_protected_page_is_a_redirect_to_its_own_url(lab, site, path, own_url):
+    lab.load(site)
+    response = lab.get(path)
+    assert (response.status, response.headers["Location"]) == (302, own_url)
+    assert lab.get(urljoin(path, own_url)).status == 401 and lab.get("/pub/a.txt").text == "open"
+
+
+def test_a_public_entry_opens_a_page_on_purpose(lab):
+    lab.load_quietly(PAGES + "PASSWORD" + paths('path = "/guide"; exact = true; PUBLIC', 'path = "/pub.html"; PUBLIC'))
+    assert lab.statuses("/guide /guide.html /pub.html /pub") == [200, 401, 200, 401]
+    lab.load_quietly(PAGES + paths('path = "/pub"; PASSWORD', 'path = "/pub.html"; PUBLIC'))
+    assert lab.statuses("/pub.html /pub /pub/a.txt") == [200, 401, 401]
+
+
+@pytest.mark.parametrize("site", [PAGES + "PASSWORD" + paths('path = "/pub"; PUBLIC'),
+                                  *(PAGES + paths(f'path = "{name}"; PASSWORD') for name in ("/404.html", "/404"))],
+                         ids=["site", "file", "second name"])
+def test_a_protected_404_page_is_withheld(lab, site):
+    lab.load(site)
+    response = lab.get("/pub/none")
+    assert (response.status, response.text) == (404, "404 Not Found\n")
+
+
+def test_a_fallback_is_withheld_for_the_rule_of_its_second_name(lab):
+    lab.load('SITE files = { root = "pages"; fallback = "/guide.html"; };' + paths('path = "/guide"; PASSWORD'))
+    assert lab.get("/orders").status == 404
+
+
+def test_a_listing_leaves_out_the_page_of_a_protected_name(lab):
+    lab.load(PAGES + paths('path = "/list/guide"; PASSWORD'))
+    assert lab.names("/list/") == ["../", "guide.js"] and lab.get("/none").text == "lost"
 
 
 # --- overlapping folders ---

@@ -1,7 +1,10 @@
 """Chromium runs a single-page application and plays a video from `files`, and shows the folders on the dashboard."""
 
 import base64
+import re
 import struct
+import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -41,6 +44,8 @@ class Node(actors.Balancer):
             listeners = ( {{ name = "web"; mode = "http"; bind = "*:80"; routes = (
                 {{ host = "app.test"; files = {{ root = "../current"; fallback = "/index.html"; }};
                    paths = ( {{ path = "/assets"; files = {{ root = "../current/assets"; max_age = "365d"; }}; }} ); }},
+                {{ host = "recipe.test"; files = {{ root = "../app/current"; fallback = "/index.html"; }};
+                   paths = ( {{ path = "/assets"; files = {{ root = "../app/assets"; max_age = "365d"; }}; }} ); }},
                 {{ host = "media.test"; files = "../media"; }},
                 {{ host = "absent.test"; files = "../absent"; }} ); }} );""")
 
@@ -53,6 +58,8 @@ def site(network, authority, tmp_path_factory):
                                      f"assets/app.{n}.js": SCRIPT.replace("N", str(n))}, MODIFIED + n)
     write_tree(folder / "media", {"index.html": '<video src="film.webm" preload="metadata"></video>'})
     (folder / "current").symlink_to("1")
+    write_tree(folder / "app", {"releases/0/assets/": "", "assets/": ""})
+    (folder / "app/current").symlink_to("releases/0")
     with actors.Site(network, authority, folder) as site:
         site.balancer = Node(site)
         yield site
@@ -108,6 +115,29 @@ def test_a_deep_link_follows_a_deploy_and_a_rollback(site, browser):
     assert browser.evaluate(missing) == [404, 404]
     browser.driver.refresh()
     browser.wait("h1", "release 2 at /orders/7")
+
+
+def deploy(site, release):
+    """Runs the manual's recipe for a build whose files have the same sizes and dates in each release."""
+    manual = (Path(__file__).parents[3] / "doc/static-files.md").read_text()
+    recipe = re.search(r"(?s)## Deploying.*?```sh\n(.*?)```", manual)[1]
+    build = write_tree(site.folder / f"build{release}/dist", {
+        "index.html": PAGE.replace("N", release), f"assets/app.{release}.js": SCRIPT.replace("N", release),
+        f"assets/lazy.{release}.js": f"export default 'chunk {release}'"})
+    subprocess.run(["sh", "-ec", recipe.replace("/srv/app", str(site.folder / "app")).replace("/42", f"/{release}")],
+                   cwd=build.parent, check=True)
+
+
+def test_after_the_manuals_deploy_an_open_tab_loads_its_chunk_and_a_returning_visitor_the_new_page(site, browser):
+    deploy(site, "7")
+    browser.open("http://recipe.test/")
+    browser.wait("h1", "release 7 at /")
+    deploy(site, "8")
+    assert browser.evaluate("import('/assets/lazy.7.js').then(chunk => chunk.default)") == "chunk 7"
+    browser.open("about:blank")
+    browser.open("http://recipe.test/")
+    browser.wait("h1", "release 8 at /")
+    assert not browser.errors()
 
 
 def test_a_video_can_seek(site, browser):

@@ -8,7 +8,8 @@ from harness import release
 from harness.actors import AEGISLB
 from harness.lab import wait_until
 from harness.labs.cluster import shared_lab
-from harness.labs.files_lab import Client, folder_node, folder_nodes, make_folder, route  # noqa: F401
+from harness.labs.files_lab import MODIFIED, Client, folder_node, folder_nodes, make_folder, route  # noqa: F401
+from harness.labs.files_lab import write_tree
 from harness.peers.threaded_server import CallbackServer
 from harness.town import VIP
 
@@ -119,3 +120,27 @@ def test_a_server_that_was_added_to_a_site_does_not_join_its_folder(node):
     wait_until(lambda: list(node.servers()) == [f"{backend}/files"], what="the folder alone")
     node.end()
     assert list(node.start().servers()) == [f"{backend}/files"] and node.get() == "hello"
+
+
+def test_copies_with_different_dates_have_the_same_tags(pair):
+    tags = []
+    for days, node in enumerate(pair):
+        write_tree(node.www, {"page.html": "page", "app.js": "script"}, MODIFIED + 86400 * days)
+    pair[0].town.start()
+    for node in pair:
+        with node.request("/page") as page, node.request("/app.js") as script:
+            tags.append((page.headers["ETag"], script.headers["ETag"]))
+    assert tags[0] == tags[1] and len(set(tags[0]) - {None}) == 2
+
+
+@pytest.mark.parametrize("path, advice", [("/none", "there is no such file"), ("/absolute", "link is absolute"),
+                                          ("/own", "chmod -R o+rX"), ("/empty/", "no index.html")])
+def test_diagnose_names_the_real_cause_for_a_path(node, path, advice):
+    write_tree(node.www, {"own": "", "empty/": "", "404.html": "lost"})
+    (node.www / "own").chmod(0o600)
+    (node.www / "absolute").symlink_to(node.www / "index.html")
+    assert node.start().get(path) in (403, 404)
+    report = node.ask(f"diagnose www.example{path}")
+    print(report)
+    assert advice in report and "application" not in report
+    assert not [p for p in node.problems().values() if p["severity"] != "notice"]

@@ -24,6 +24,20 @@ head = connection.recv(65536)
 connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(head), head))
 ' >/dev/null
 """
+# Runs the helper with the right to read the system's directories and itself, but not the folder.
+NO_READING = rf"""#!/bin/sh
+exec {sys.executable} -c '
+import ctypes, os, struct, sys
+call = ctypes.CDLL(None).syscall
+rules = call(444, struct.pack("Q", 4), 8, 0)
+for path in "/usr", "/etc", "/proc", "HELPER":
+    call(445, rules, 1, struct.pack("=Qi", 4, os.open(path, os.O_PATH)), 0)
+ctypes.CDLL(None).prctl(38, 1, 0, 0, 0)
+assert call(446, rules, 0) == 0
+os.dup2(3, 1)
+os.execv("HELPER", ["HELPER", *sys.argv[1:]])
+' "$@" 3>&1 >/dev/null
+"""
 
 
 def start_with_probe(node, owner=None, **options):
@@ -58,16 +72,32 @@ def test_the_helper_can_only_read_its_folder(node, options):
     assert "files_unconfined" not in node.problems()
 
 
-@pytest.mark.parametrize("verdict", ["fail", "kill"])
+@pytest.mark.parametrize("verdict", ["fail", "off", "kill"])
 def test_without_landlock_the_helper_can_read_more_and_a_notice_says_so(node, tmp_path, verdict):
     subprocess.run(["cc", "-o", tmp_path / "outer", Path(__file__).with_name("without_landlock.c")], check=True)
     secrets = start_with_probe(node, prefix=(tmp_path / "outer", verdict))
-    assert wait_until(lambda: node.problems().get("files_unconfined"), what="the notice")["severity"] == "notice"
+    notice = wait_until(lambda: node.problems().get("files_unconfined"), what="the notice")
+    assert notice["severity"] == "notice" and ("lsm=" if verdict == "off" else "Linux 5.13") in notice["text"]
     node.check_confinement(node.www, secrets, node.pid, with_landlock=False)
     (node.www / "up").symlink_to("..")
     assert node.get("/up/aegislb.conf") == 404
     node.reload(routes="")
     wait_until(lambda: "files_unconfined" not in node.problems(), what="the end of the notice")
+
+
+def test_a_denial_by_landlock_is_named_as_the_cause(node):
+    """eCryptfs opens a lower file outside the folder. Here the helper has a rule for another folder instead."""
+    if not has_landlock():
+        pytest.skip("needs Landlock")
+    node.install()
+    helper, real = node.folder / "aegislb-files", node.folder / "real-helper"
+    helper.rename(real)
+    helper.write_text(NO_READING.replace("HELPER", str(real)))
+    helper.chmod(0o755)
+    with node.start().request() as response:
+        assert response.status == 403 and b"Landlock" in (body := response.read()) and b"chmod" not in body
+    wait_until(lambda: "eCryptfs" in node.ask("show failures"), what="the advice")
+    assert "eCryptfs" in (report := node.ask("diagnose www.example")) and "chmod" not in report
 
 
 def test_the_helper_inherits_no_variable_and_no_file(node):

@@ -6,6 +6,7 @@ import resource
 import signal
 import socket
 import subprocess
+import time
 
 import pytest
 
@@ -88,9 +89,9 @@ def test_an_error_page_in_an_absent_folder_stops_no_start_and_no_reload(node):
     late = node.folder / "late"
     node.start(routes=route(late, keys=error_page(late / "sorry.html")))
     assert node.get(name="other") == "other" and body_of(node, "/") == (503, b"503 Service Unavailable\n")
-    node.await_problem("error_page_unreadable", f"{late}/sorry.html", "reload")
+    assert f"{late}/sorry.html" in node.problems()["error_page_unreadable"]["text"]
     assert subprocess.run([node.program, "-c", "-f", node.conf]).returncode == 0
-    assert "is not used until" in node.ask("reload") and "reload_refused" not in node.problems()
+    node.reload()
     (make_folder(late) / "sorry.html").write_text("sorry")
     node.reload()
     assert body_of(node, "/nothing") == (404, b"sorry") and "error_page_unreadable" not in node.problems()
@@ -100,8 +101,10 @@ def test_a_missing_error_page_elsewhere_stops_a_check_but_no_start(node):
     node.start(routes=route(node.www, keys=error_page(node.folder / "sorry.html")))
     assert body_of(node, "/nothing") == (404, b"404 Not Found\n") and "error_page_unreadable" in node.problems()
     assert subprocess.run([node.program, "-c", "-f", node.conf]).returncode == 78
-    node.upgrade()
-    assert node.get() == "hello"
+    node.reload()
+    node.changes["routes"] = route(node.www, keys=error_page(node.folder / "typo.html"))
+    node.write()
+    assert "expected the path of a file" in node.ask("reload") and node.get() == "hello"
 
 
 # --- reloads between servers and files ---
@@ -173,6 +176,73 @@ def test_a_helper_that_ends_at_once_is_named_in_the_failure(node):
     helper.chmod(0o755)
     assert node.get() == 502
     wait_until(lambda: "aegislb-files has ended" in node.ask("show failures"), what="the cause")
+
+
+def test_a_helper_that_cannot_run_is_a_problem_until_it_can(node):
+    node.install()
+    node.start()
+    helper = node.folder / "aegislb-files"
+    helper.unlink()
+    helper.write_text("#!/bin/sh\nexit 127\n")
+    helper.chmod(0o755)
+    wait_until(lambda: node.get() == 503 and "aegislb-files ends as it starts" in node.ask("show failures"),
+               what="the cause")
+    assert "copy the folder" not in node.ask("show failures")
+    node.await_problem("aegislb-files ends as it starts", "install aegislb again")
+    node.install()
+    wait_until(lambda: set(node.servers().values()) == {"up"} and not node.problems().get("server_failing"), 30)
+    assert node.get() == "hello"
+
+
+def test_a_helper_without_descriptors_says_so_and_recovers(node):
+    with node.start().download():
+        (helper,) = node.helpers()
+        limits = resource.prlimit(helper, resource.RLIMIT_NOFILE)
+        used = sorted(map(int, os.listdir(f"/proc/{helper}/fd")))
+        resource.prlimit(helper, resource.RLIMIT_NOFILE, (min(set(range(99)) - set(used)), limits[1]))
+        assert [node.get() for _ in range(5)] == [503] * 5
+        wait_until(lambda: "no file descriptor left" in node.ask("show failures"), what="the cause")
+        assert "LimitNOFILE" in node.ask("diagnose www.example")
+        resource.prlimit(helper, resource.RLIMIT_NOFILE, limits)
+        assert node.get() == "hello"
+
+
+def test_a_hung_helper_is_a_problem_and_does_not_hold_back_a_new_release(node, many_descriptors):
+    current = node.folder / "current"
+    current.symlink_to("www")
+    assert node.start(routes=route(current)).get() == "hello"
+    (helper,) = node.helpers()
+    send_signal(helper, signal.SIGSTOP)
+    with contextlib.ExitStack() as stack:
+        first, *_ = [stack.enter_context(node.send_request()) for _ in range(400)]
+        node.await_problem("aegislb-files does not respond", "disk or mount")
+        repoint(current, make_folder(node.folder / "new", "new"))
+        assert node.get() == "new"
+        assert read_all(first).endswith(b"new")
+    await_exit(helper)
+    wait_until(lambda: set(node.servers().values()) == {"up"}, 30, "the health check")
+
+
+@pytest.mark.parametrize("is_warm", [False, True])
+def test_a_deploy_by_two_renames_loses_no_request(node, is_warm):
+    new = make_folder(node.folder / "new", "new")
+    node.start()
+    wait_until(lambda: "connected" in node.ask("show health"), what="the first check")
+    assert not is_warm or node.get() == "hello"
+    node.www.rename(node.folder / "old")
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(node.send_request()) for _ in range(20)]
+        time.sleep(0.3)
+        new.rename(node.www)
+        assert {read_all(client)[-3:] for client in clients} == {b"new"}
+    assert set(node.servers().values()) == {"up"}
+
+
+def test_a_folder_that_is_down_is_served_as_soon_as_it_exists(node):
+    node.start().www.rename(node.folder / "away")
+    wait_until(lambda: node.get() == 503 and set(node.servers().values()) == {"down"}, 30, "the outage")
+    (node.folder / "away").rename(node.www)
+    assert node.get() == "hello"
 
 
 def test_idle_folders_cost_no_process_and_no_descriptor(node):
@@ -248,6 +318,17 @@ def test_a_stalled_folder_delays_only_its_own_requests(node, storage, many_descr
     wait_until(lambda: node.get() == "hello", 30, "the folder")
     wait_until(lambda: set(node.servers().values()) == {"up"}, 30, "the health check")
     wait_until(lambda: node.count_in_keeper("fd") <= descriptors + 1, what="the keeper to close its descriptors")
+
+
+def test_a_link_can_be_repointed_away_from_stalled_storage(node, storage):
+    current = node.folder / "current"
+    current.symlink_to("www")
+    assert node.start(prefix=storage.enter, routes=route(current)).get() == "hello"
+    with storage.stalled(), node.send_request():
+        node.await_problem("storage does not respond")
+        repoint(current, "fast")
+        assert node.get() == "fast"
+    assert node.get() == "fast"
 
 
 def test_a_stalled_folder_delays_no_start_and_no_upgrade(node, storage):

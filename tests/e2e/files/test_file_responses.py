@@ -173,6 +173,7 @@ def test_what_not_everyone_may_read_gets_403(visitor):
     for path in "own.txt closed/ closed/a.txt closed/nothing page/".split():
         assert visitor.statuses(f"www/modes/{path} list/modes/{path} app/modes/{path}", PAGE) == [403] * 3, path
     assert visitor.statuses("list/modes/unlisted/ list/modes/unlisted/a.txt") == [403, 200]
+    assert list(links_of(visitor.get("list/modes/"))) == ["../"]
     assert b"chmod" in visitor.get("www/modes/own.txt").body
 
 
@@ -354,6 +355,25 @@ def test_a_file_that_shrinks_aborts_its_download(visitor, lab):
     download.resume()
     lab.until(download.is_aborted, "the abort")
     assert LARGE.startswith(download.peer.body) and visitor.get("www/").status == 200
+
+
+@pytest.mark.parametrize("more, keeps_time", [(0, False), (0, True), (4096, False)])
+def test_a_copy_over_a_file_aborts_its_download(visitor, lab, more, keeps_time):
+    file = write_tree(lab.folder / "www", {"copied.bin": LARGE}) / "copied.bin"
+    download = paused_download(visitor, "www/copied.bin")
+    file.write_bytes(LARGE[::-1] + bytes(more))
+    if keeps_time:
+        os.utime(file, (MODIFIED, MODIFIED))
+    download.resume()
+    lab.until(download.is_aborted, "the abort")
+
+
+def test_a_growing_log_downloads(visitor, lab):
+    with open(write_tree(lab.folder / "www", {"growing.log": LARGE}) / "growing.log", "ab", 0) as log:
+        download = paused_download(visitor, "www/growing.log")
+        log.write(b"another line\n")
+    download.resume()
+    assert download.finish().body == LARGE
 
 
 def test_paused_clients_delay_nobody(visitor):

@@ -176,3 +176,13 @@ def test_nginx_revalidates_and_resumes_only_the_uncompressed_file(tmp_path):
             assert (tmp_path / "again").read_text().strip() == tag
             for header in ("If-Range", "If-Match"):
                 assert lab.visit("/text", "-H", f"{header}: {tag}", "-H", "Range: bytes=5-") == resumed
+
+
+@pytest.mark.parametrize("headers, length, tag", [
+    ([("content-type", "text/plain")], len(BODY), MARKED), ([("content-type", "text/plain")], 5, '"x"'),
+    ([("content-type", "image/png")], 0, '"x"'), ([("content-type", "text/plain")], 0, None), ([], 0, None)])
+def test_a_304_by_date_has_the_tag_of_the_full_response_or_none(bed, headers, length, tag):
+    client, server = send(bed, {"if-modified-since": "Tue, 14 Nov 2023 22:13:20 GMT"})
+    server.respond(304, length, [("etag", '"x"'), *headers])
+    bed.until(lambda: client.status, "the response")
+    assert (client.status, client.headers.get("etag")) == (304, tag)

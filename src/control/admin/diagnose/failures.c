@@ -247,6 +247,8 @@ static void judge_trial(struct report *r, const struct trial *t)
 		return judge_owner(r, t);
 	if (has_met_restart(r->cmd, t))
 		return depends_on(r->d, f->backend);
+	if (f->count > 0 && text_eq(f->clue.name, CLUE_FILE) && failure_blame(f) == BLAME_CLIENT)
+		return explain(r, f, true, begin(r->d, t, false));
 	if (f->count > 0) {
 		/* An access rule has refused this node, or a passthrough server is not for HTTP clients. */
 		if (failure_blame(f) == BLAME_CLIENT || failure_reason(f) == END_PROXY_MISSING ||

@@ -1,8 +1,12 @@
 #include "control/monitoring/failures/advice.h"
 
 #include "config/discovered/discovery.h"
+#include "files/causes.h"
 #include "net/unix_addr.h"
 #include "outlier/counts.h"
+#include "paths/folder.h"
+
+#include <stdlib.h>
 
 /* A clue replaces the fix. <fix> stands for the replaced one. */
 static const struct {
@@ -103,11 +107,30 @@ static const struct cause_advice *auth_advice(const struct failure *f)
 	return text_starts(f->clue.text, "401") ? &wants_login : &refused;
 }
 
-/* Returns NULL if the usual advice fits. */
-static const struct cause_advice *folder_advice(enum end_reason reason)
+static enum files_cause file_cause(const struct failure *f)
 {
+	return has_clue(f, CLUE_FILE) ? files_cause_named(span_str(f->clue.text))
+				      : FILES_CAUSE_NONE;
+}
+
+/* Returns what <cause> and <cure> stand for. */
+static struct paths_folder_fault folder_fault(const struct failure *f)
+{
+	const struct files_cause_text *c = &files_causes[file_cause(f)];
+
+	return c->name ? (struct paths_folder_fault){c->text, c->cure}
+		       : paths_folder_fault((int)strtol(f->clue.text, NULL, 10));
+}
+
+/* Returns NULL if the usual advice fits. */
+static const struct cause_advice *folder_advice(const struct failure *f)
+{
+	static const struct cause_advice of_node = {
+		BLAME_SERVER, NULL, "<server>: <cause>", "<cure>"};
+	static const struct cause_advice of_path = {BLAME_CLIENT, NULL, "<server>: <cause>",
+		"if visitors should get that path: <cure>"};
 	static const struct cause_advice absent = {BLAME_SERVER, NULL, "cannot open <server>",
-		"copy the folder to this node, or correct files; `show problems` has the cause"};
+		"`show problems` on that node has the cause"};
 	static const struct cause_advice slow = {BLAME_SERVER, NULL,
 		"<server> did not respond in time",
 		"check the folder's disk or mount, and that the node has CPU time to spare"};
@@ -115,10 +138,17 @@ static const struct cause_advice *folder_advice(enum end_reason reason)
 		"a file of <server> could not be read",
 		"check the folder's disk or mount, and LimitNOFILE="};
 	static const struct cause_advice ended = {BLAME_SERVER, NULL,
-		"a file of <server> has shrunk, or the process aegislb-files has ended",
+		"a file of <server> was overwritten during its download, or the process "
+		"aegislb-files has ended",
 		"deploy by renaming files instead of overwriting them; if every request fails, "
-		"check that aegislb-files may start"};
+		"see `show problems`"};
+	enum end_reason reason = failure_reason(f);
+	enum files_cause cause = file_cause(f);
 
+	if (cause && files_causes[cause].status < 500 && cause != FILES_CAUSE_DENIED)
+		return &of_path;
+	if (cause || has_clue(f, CLUE_FOLDER))
+		return &of_node;
 	if (reason == END_KEEPER_BUSY || reason == END_ANSWER_TIMEOUT)
 		return &slow;
 	if (reason == END_SERVER_RESET || reason == END_SERVER_CLOSED)
@@ -209,8 +239,8 @@ static const struct cause_advice *advice_of(const struct failure *f)
 		return reason == END_CONNECT_FAILED ? &container : &slow_container;
 	if (reason == END_ANSWERED && !f->backend[0] && f->status == 503)
 		return &unhealthy;
-	if (text_starts(f->server, UNIX_ADDR_FOLDER_PREFIX) && folder_advice(reason))
-		return folder_advice(reason);
+	if (text_starts(f->server, UNIX_ADDR_FOLDER_PREFIX) && folder_advice(f))
+		return folder_advice(f);
 	if (reason == END_CONNECT_FAILED && strncmp(f->server, "unix:", strlen("unix:")) == 0)
 		return &unix_socket;
 	return reason < END_REASONS && cause_advice[reason].text ? &cause_advice[reason] : &unknown;
@@ -272,6 +302,10 @@ static void write_member(const struct failure *f, struct span name, struct textb
 		textbuf_str(out, f->detail[0] ? f->detail : "/...");
 	else if (span_eq(name, span_str("header")))
 		textbuf_str(out, f->clue.text[0] ? f->clue.text : "NAME");
+	else if (span_eq(name, span_str("cause")))
+		textbuf_str(out, folder_fault(f).cause);
+	else if (span_eq(name, span_str("cure")))
+		textbuf_str(out, folder_fault(f).cure);
 	else if (span_eq(name, span_str("labels")))
 		write_labels(f->backend, out);
 	else if (span_eq(name, span_str("fix")))

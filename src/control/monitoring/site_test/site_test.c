@@ -51,7 +51,7 @@ static bool prepare_direct(struct site_test *t, const struct page *p)
 	if (t->setup.server.family != AF_UNSPEC)
 		addr_format(&t->setup.server, address);
 	s = p->backend ? test_request_server(p->backend, address) : NULL;
-	if (!s || p->backend->conf->members)
+	if (!s || p->backend->conf->members || p->backend->conf->files)
 		return false;
 	t->subject.target = test_target_of_server(s, false);
 	direct_request_init(&t->direct, p, &t->subject.target, t->setup.is_websocket, OMIT_NOTHING);

@@ -13,6 +13,7 @@ struct compression {
 	struct compress_body body;
 	struct compress_choice choice;
 	struct http_buffer *held_tags; /* the client's If-None-Match, if a 304 may need it */
+	bool has_tags;		       /* it has sent that header */
 };
 
 static void worker_free(void *shared)
@@ -121,6 +122,7 @@ static void restore_conditions(struct compression *c, struct span head)
 		struct span name = http_part(head, f->name), value = http_part(head, f->value);
 		bool is_revalidation = http_is(name, "if-none-match");
 
+		c->has_tags |= is_revalidation;
 		if (!is_condition(name) || !etag_may_be_changed(value))
 			continue;
 		if (is_revalidation)
@@ -208,8 +210,9 @@ static bool has_word(struct span list, const char *word)
 
 /* The properties of a response that decide whether it is compressed. */
 struct properties {
+	bool has_type;	      /* that of the full response is known */
 	bool has_wanted_type; /* the Content-Type is one to compress */
-	bool must_not_change; /* already encoded, partial, or must not be transformed */
+	bool must_not_change; /* already encoded, or must not be transformed */
 	bool varies;	      /* Vary already covers Accept-Encoding */
 	bool is_personal;     /* it must not be remembered */
 };
@@ -236,6 +239,8 @@ static struct properties properties_of(
 		struct span name = http_part(bytes, h->fields[i].name);
 		struct span value = http_part(bytes, h->fields[i].value);
 
+		f.has_type |= h->fields[i].id == HTTP_CONTENT_TYPE &&
+			      !is_type(value, "multipart/byteranges*");
 		if (h->fields[i].id == HTTP_CONTENT_TYPE)
 			f.has_wanted_type = is_wanted_type(conf, value);
 		else if (h->fields[i].id == HTTP_CONTENT_ENCODING)
@@ -246,7 +251,7 @@ static struct properties properties_of(
 			read_cache_control(&f, value);
 		else if (http_is(name, "set-cookie"))
 			f.is_personal = true;
-		else
+		else if (h->status != 206 || !http_is(name, "content-range"))
 			f.must_not_change |= compress_is_digest(name);
 	}
 	return f;
@@ -254,8 +259,7 @@ static struct properties properties_of(
 
 /* --- the response head --- */
 
-static void edit_headers(
-	const struct http_head *h, const char *encoding, struct http_response *response)
+static void mark_etags(const struct http_head *h, struct http_response *response)
 {
 	for (unsigned i = 0; i < h->n_fields; i++) {
 		struct span name = http_part(response->head, h->fields[i].name);
@@ -264,33 +268,62 @@ static void edit_headers(
 		if (http_is(name, "etag") && value.n > 0 && value.p[0] == '"')
 			mark_etag(response, &h->fields[i]);
 	}
-	http_edits_drop_received(&response->edits, span_str("Accept-Ranges"));
-	http_edits_drop_received(&response->edits, span_str("Content-Encoding"));
-	http_edits_require(&response->edits, span_str("Content-Encoding"), span_str(encoding));
 }
 
-/* Responses to HEAD and 304s get the Vary of the full response, because caches merge them. */
+static void edit_headers(
+	const struct http_head *h, enum http_encoding encoding, struct http_response *response)
+{
+	mark_etags(h, response);
+	response->omits_length = true;
+	http_edits_drop_received(&response->edits, span_str("Accept-Ranges"));
+	http_edits_drop_received(&response->edits, span_str("Content-Encoding"));
+	http_edits_require(&response->edits, span_str("Content-Encoding"),
+		span_str(http_coding_name(encoding)));
+}
+
+/* A 304 by date confirms the response that this request would get in full. If the server does not describe that
+ * one, either tag could be wrong, and a cache must not store a wrong one. */
+static void confirm_by_date(const struct compression *c, const struct properties *f,
+	bool is_compressed, struct http_response *response)
+{
+	if (f->has_type && (!f->has_wanted_type || response->upstream->length > 0)) {
+		if (is_compressed)
+			mark_etags(&c->body.x->head, response);
+	} else if (c->choice.encoding != HTTP_ENCODING_IDENTITY && !f->must_not_change) {
+		http_edits_drop_received(&response->edits, span_str("ETag"));
+	}
+}
+
+/* A response to HEAD has the headers of that to GET (RFC 9110 9.3.2). A 206 and a 304 get the Vary of the full
+ * response, because caches merge them. */
 static enum middleware_result on_response(
 	const struct middleware_call *call, struct http_response *response)
 {
 	const struct config_compress *conf = &call->group->compress;
 	const struct http_reply *r = response->upstream;
 	struct compression *c = call->state;
+	struct http_exchange *x = call->x;
 	struct properties f;
+	bool is_compressed;
 
-	if (!r || r->status < 200 || r->status == 206 || call->x->assigned.backend == UINT16_MAX ||
-		call->x->body_filter)
+	if (!r || r->status < 200 || x->assigned.backend == UINT16_MAX || x->body_filter)
 		return MIDDLEWARE_CONTINUE;
-	if (c->held_tags && r->status == 304)
+	f = properties_of(conf, x, response->head);
+	c->choice.may_remember = !f.is_personal && !x->is_private_file;
+	is_compressed = c->choice.encoding != HTTP_ENCODING_IDENTITY && f.has_wanted_type &&
+			!f.must_not_change && r->status != 204 && r->status != 206 &&
+			(!r->has_length || (r->length > 0 && r->length >= conf->min_length));
+	if (r->status == 304 && c->held_tags)
 		confirm_etag(c, response);
-	f = properties_of(conf, call->x, response->head);
-	c->choice.may_remember = !f.is_personal && !call->x->is_private_file;
-	if (c->choice.encoding != HTTP_ENCODING_IDENTITY && f.has_wanted_type &&
-		!f.must_not_change && r->body.kind != HTTP_BODY_NONE &&
-		(!r->has_length || r->length >= conf->min_length) &&
-		compress_body_start(&c->body, r, &c->choice))
-		edit_headers(&call->x->head, http_coding_name(c->body.encoding), response);
-	if (!f.varies && !f.must_not_change && (f.has_wanted_type || r->status == 304))
+	else if (r->status == 304 && !c->has_tags)
+		confirm_by_date(c, &f, is_compressed, response);
+	else if (is_compressed && r->status != 304 && x->request.method == HTTP_HEAD)
+		edit_headers(&x->head, c->choice.encoding, response);
+	else if (is_compressed && r->body.kind != HTTP_BODY_NONE &&
+		 compress_body_start(&c->body, r, &c->choice))
+		edit_headers(&x->head, c->body.encoding, response);
+	if (!f.varies && !f.must_not_change &&
+		(f.has_wanted_type || r->status == 304 || (r->status == 206 && !f.has_type)))
 		http_edits_require(&response->edits, span_str("Vary"), span_str("Accept-Encoding"));
 	return MIDDLEWARE_CONTINUE;
 }

@@ -251,13 +251,13 @@ def test_other_kinds_of_rule_apply_under_both_names_too(lab, rule):
         assert first.status == second.status != 200 and "secret" not in first.text + second.text
 
 
-@pytest.mark.parametrize("site, path, own_url", [
+@pytest.mark.parametrize("layout, path, own_url", [
     (PAGES + "PASSWORD" + paths('path = "/pub"; PUBLIC'), "/pub?a=/b", "./pub.html?a=/b"),
     (PAGES + paths('match = { path_regex = "[.]html$"; }; PASSWORD'), "/guide", "./guide.html"),
     (PAGES + paths('path = "/old/index.htm"; PASSWORD'), "/old/", "index.htm"),
     (PAGES + paths('path = "/team/index"; PASSWORD'), "/team/", "index.html")], ids=["public", "regex", "htm", "index"])
-def test_any_other_way_to_a_protected_page_is_a_redirect_to_its_own_url(lab, site, path, own_url):
-    lab.load(site)
+def test_any_other_way_to_a_protected_page_is_a_redirect_to_its_own_url(lab, layout, path, own_url):
+    lab.load(layout)
     response = lab.get(path)
     assert (response.status, response.headers["Location"]) == (302, own_url)
     assert lab.get(urljoin(path, own_url)).status == 401 and lab.get("/pub/a.txt").text == "open"
@@ -270,11 +270,11 @@ def test_a_public_entry_opens_a_page_on_purpose(lab):
     assert lab.statuses("/pub.html /pub /pub/a.txt") == [200, 401, 401]
 
 
-@pytest.mark.parametrize("site", [PAGES + "PASSWORD" + paths('path = "/pub"; PUBLIC'),
-                                  *(PAGES + paths(f'path = "{name}"; PASSWORD') for name in ("/404.html", "/404"))],
+@pytest.mark.parametrize("layout", [PAGES + "PASSWORD" + paths('path = "/pub"; PUBLIC'),
+                                    *(PAGES + paths(f'path = "{name}"; PASSWORD') for name in ("/404.html", "/404"))],
                          ids=["site", "file", "second name"])
-def test_a_protected_404_page_is_withheld(lab, site):
-    lab.load(site)
+def test_a_protected_404_page_is_withheld(lab, layout):
+    lab.load(layout)
     response = lab.get("/pub/none")
     assert (response.status, response.text) == (404, "404 Not Found\n")
 

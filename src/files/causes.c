@@ -14,6 +14,8 @@ const struct files_cause_text files_causes[FILES_CAUSES] = {
 		"to run it, put a web server with PHP in servers"},
 	[FILES_CAUSE_SPECIAL] = {"special", 404, true, "the path does not name a regular file",
 		"request another path"},
+	[FILES_CAUSE_FALLBACK] = {"fallback", 404, false, "the fallback is not a file there",
+		"correct files.fallback, whose path starts at the folder"},
 	[FILES_CAUSE_LINK] = {"link", 404, false,
 		"a symbolic link is absolute, leaves the folder or loops",
 		"make it a relative link within the folder, or copy its target there"},

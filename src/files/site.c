@@ -123,6 +123,8 @@ static void send_fallback(struct exchange *x, enum files_cause cause)
 		!files_path_decode(q->fallback, x->path) || files_path_is_hidden(x->path))
 		return refuse(x, cause);
 	e = look_up(x);
+	if (e.cause == FILES_CAUSE_MISSING || files_is_directory(&e))
+		e.cause = FILES_CAUSE_FALLBACK;
 	send_entry(x, &e, 0);
 }
 

@@ -121,15 +121,17 @@ static void put_number(struct wire_writer *w, const char *start, uint64_t n)
 	wire_put_text(w, "\r\n");
 }
 
-/* Tests whether the request may get the file whose path is its own plus `ending`. A public entry for exactly one
- * path can only be meant for that file. */
+/* Tests whether the request may get the file whose path is its own plus `ending`. */
 static bool may_get(const struct target *t, const char *ending)
 {
-	const struct config_route *route = t->request.route;
-
-	return !t->has_other_routes || (route->exact && route->is_public) ||
-	       !(folder_protects(&t->request, t->path, ending) ||
-		       (t->asked && folder_protects(&t->request, t->asked, ending)));
+	if (!t->has_other_routes)
+		return true;
+	if (!t->is_rewritten && text_eq(ending, FILES_PAGE_ENDING))
+		return !folder_protects_page(&t->request, t->path);
+	if (folder_is_opened_on_purpose(&t->request))
+		return true;
+	return !folder_protects(&t->request, t->path, ending) &&
+	       !(t->asked && folder_protects(&t->request, t->asked, ending));
 }
 
 static bool may_get_file(const struct target *t, const char *path)

@@ -8,6 +8,7 @@
 #include "config/routing/condition.h"
 #include "files/protocol.h"
 #include "http/bytes.h"
+#include "runtime/access/routers.h"
 #include "runtime/access/spellings.h"
 #include "runtime/route.h"
 
@@ -38,16 +39,6 @@ static bool lacks_rule_of(const struct folder_request *q, const struct config_ro
 	return false;
 }
 
-/* Tests whether `inner` has the directory that `outer` has under the same URL. */
-static bool is_part_of(const struct config_route *inner, const struct config_route *outer)
-{
-	struct span in = config_route_mount(inner), out = config_route_mount(outer);
-	size_t n = strlen(outer->files->root);
-
-	return in.n >= out.n && strncmp(inner->files->root, outer->files->root, n) == 0 &&
-	       span_eq(span_str(inner->files->root + n), span_of(in.p + out.n, in.n - out.n));
-}
-
 /* Tests whether `other` is about the same file. A route that merely gets the rest of the host is not. */
 static bool is_about_file(
 	const struct folder_request *q, const struct config_route *other, struct span url)
@@ -55,7 +46,7 @@ static bool is_about_file(
 	const struct config_route *own =
 		q->route->inherits_files ? config_route_site(q->route) : q->route;
 
-	if (other->files && is_part_of(other, own))
+	if (access_is_subfolder(other, own))
 		return true;
 	return route_has_path(own, url) &&
 	       (!own->match || match_condition(own->match, q->in, url) != MATCH_NO);
@@ -90,7 +81,8 @@ static int find_added_rule(
 }
 
 /* Returns the route whose access rule the request lacks, ROUTE_NONE, or another error of the routing. */
-static int find_rule(const struct folder_request *q, const char *directory, const char *name)
+static int find_rule(
+	const struct folder_request *q, const char *directory, const char *name, bool adds_rules)
 {
 	const struct config_listener *l = q->in->listener;
 	char buf[URL_SIZE];
@@ -105,14 +97,27 @@ static int find_rule(const struct folder_request *q, const char *directory, cons
 		return ROUTE_NONE;
 	if (other != q->route && lacks_rule_of(q, other))
 		return found;
+	if (!adds_rules || !q->route->may_get_rules)
+		return ROUTE_NONE;
 	/* An application or a redirect may hide the file's own URL, but not its other names. */
-	return q->route->may_get_rules ? find_added_rule(q, other->files ? other : q->route, url)
-				       : ROUTE_NONE;
+	return find_added_rule(q, other->files ? other : q->route, url);
 }
 
 bool folder_protects(const struct folder_request *q, const char *directory, const char *name)
 {
-	return find_rule(q, directory, name) != ROUTE_NONE;
+	return find_rule(q, directory, name, true) != ROUTE_NONE;
+}
+
+/* The request has met the rules of the page's other names, because its own path is one of them. */
+bool folder_protects_page(const struct folder_request *q, const char *path)
+{
+	int found = find_rule(q, path, FILES_PAGE_ENDING, false);
+	char buf[URL_SIZE];
+
+	if (found < 0 || !folder_is_opened_on_purpose(q))
+		return found != ROUTE_NONE;
+	/* The entry is an exception to the rules that would otherwise get its path, and not to the page's own. */
+	return !route_matches(&q->in->listener->routes[found], q->in, url_of(q, path, "", buf));
 }
 
 /* A rewrite to one fixed path publishes that file on purpose. */
@@ -127,14 +132,14 @@ static bool is_fixed_result(const struct folder_request *q)
 
 bool folder_refuses_rewrite(const struct folder_request *q, const char *path)
 {
-	int found = is_fixed_result(q) ? ROUTE_NONE : find_rule(q, path, "");
+	int found = is_fixed_result(q) ? ROUTE_NONE : find_rule(q, path, "", true);
 	const struct config_route *other;
 
 	if (found < 0 || config_route_mount(q->route).n > 0)
 		return found != ROUTE_NONE;
 	/* The rewrite's own check has compared the same URL, but takes a subfolder for another server. */
 	other = &q->in->listener->routes[found];
-	return other->files && config_route_mount(other).n > 0 && is_part_of(other, q->route);
+	return config_route_mount(other).n > 0 && access_is_subfolder(other, q->route);
 }
 
 /* --- listings --- */

@@ -16,9 +16,18 @@ struct folder_request {
 	bool (*has_passed)(const struct folder_request *q, const struct access_rule *rule);
 };
 
+/* A public entry for exactly one path can only be meant for the page or the index that it leads to. */
+static inline bool folder_is_opened_on_purpose(const struct folder_request *q)
+{
+	return q->route->exact && q->route->is_public;
+}
+
 /* Tests whether a request for `directory` + `name` would meet an access rule that this one has not passed.
  * `directory` is a decoded path within the folder. */
 bool folder_protects(const struct folder_request *q, const char *directory, const char *name);
+
+/* Does the same with less work for the page of the request's own `path`, which no rewrite has changed. */
+bool folder_protects_page(const struct folder_request *q, const char *path);
 
 /* Tests whether a rewrite to `path`, which is decoded, evades a rule that rewritten_evades_rule() misses. */
 bool folder_refuses_rewrite(const struct folder_request *q, const char *path);

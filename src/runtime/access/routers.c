@@ -26,13 +26,28 @@ static bool overlap(const struct snapshot_backend *a, const struct snapshot_back
 	return false;
 }
 
+bool access_is_subfolder(const struct config_route *inner, const struct config_route *outer)
+{
+	struct span in, out;
+	size_t n;
+
+	if (!inner->files || !outer->files)
+		return false;
+	in = config_route_mount(inner);
+	out = config_route_mount(outer);
+	n = strlen(outer->files->root);
+	return in.n >= out.n && strncmp(inner->files->root, outer->files->root, n) == 0 &&
+	       span_eq(span_str(inner->files->root + n), span_of(in.p + out.n, in.n - out.n));
+}
+
 /* The current addresses also cover host names, members and servers that were added at runtime. */
 bool access_share_servers(
 	const struct config_route *a, const struct config_route *b, const struct match_input *in)
 {
 	int x, y;
 
-	if (server_sets_are_shared(in->listener->access->servers, a, b))
+	if (server_sets_are_shared(in->listener->access->servers, a, b) ||
+		access_is_subfolder(a, b) || access_is_subfolder(b, a))
 		return true;
 	for (size_t i = 0; in->snapshot && (x = server_sets_backend(a, i)) != CONFIG_NO_BACKEND;
 		i++)

@@ -18,7 +18,11 @@ bool access_keeps_router(const struct config_route *own, const struct config_rou
 const struct config_route *access_kept_router(const struct config_route *taker,
 	struct match_input *in, struct span path, bool *has_failed);
 
-/* Tests whether two routes of in->listener have a server in common, now or by their configuration. */
+/* Tests whether both routes have `files`, and `inner` has a directory that `outer` has under the same URL. */
+bool access_is_subfolder(const struct config_route *inner, const struct config_route *outer);
+
+/* Tests whether two routes of in->listener have a server in common, now or by their configuration. A subfolder
+ * counts as such. */
 bool access_share_servers(
 	const struct config_route *a, const struct config_route *b, const struct match_input *in);
 

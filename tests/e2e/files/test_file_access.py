@@ -243,6 +243,15 @@ def test_a_rule_applies_under_each_name_of_a_file(lab, form, guarded, names):
     assert lab.statuses("/ /guide.js /pub") == [200] * 3
 
 
+@pytest.mark.parametrize("directory, guard, names", [
+    ("list", 'path = "/list/guide";', "/list/guide /list/guide.html"),
+    ("team", 'path = "/team/"; exact = true;', "/team/ /team/index /team/index.html")])
+def test_second_names_keep_their_rule_in_a_subfolder_with_its_own_entry(lab, directory, guard, names):
+    lab.load(PAGES + paths(f'path = "/{directory}"; files = "pages/{directory}";', guard + "PASSWORD"))
+    for name in names.split():
+        assert lab.get(name).status == 401 and lab.get(name, BOB).text == "secret", name
+
+
 @pytest.mark.parametrize("rule", ["VPN", "BLOCK", "SSO"])
 def test_other_kinds_of_rule_apply_under_both_names_too(lab, rule):
     for guarded in "/admin", "/admin.html":
@@ -254,8 +263,11 @@ def test_other_kinds_of_rule_apply_under_both_names_too(lab, rule):
 @pytest.mark.parametrize("layout, path, own_url", [
     (PAGES + "PASSWORD" + paths('path = "/pub"; PUBLIC'), "/pub?a=/b", "./pub.html?a=/b"),
     (PAGES + paths('match = { path_regex = "[.]html$"; }; PASSWORD'), "/guide", "./guide.html"),
+    (PAGES + paths('path = "/guide"; exact = true; PUBLIC', 'path = "/guide.html"; PASSWORD'), "/guide",
+     "./guide.html"),
     (PAGES + paths('path = "/old/index.htm"; PASSWORD'), "/old/", "index.htm"),
-    (PAGES + paths('path = "/team/index"; PASSWORD'), "/team/", "index.html")], ids=["public", "regex", "htm", "index"])
+    (PAGES + paths('path = "/team/index"; PASSWORD'), "/team/", "index.html")],
+    ids=["public", "regex", "exact", "htm", "index"])
 def test_any_other_way_to_a_protected_page_is_a_redirect_to_its_own_url(lab, layout, path, own_url):
     lab.load(layout)
     response = lab.get(path)

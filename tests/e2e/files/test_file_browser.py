@@ -58,8 +58,6 @@ def site(network, authority, tmp_path_factory):
                                      f"assets/app.{n}.js": SCRIPT.replace("N", str(n))}, MODIFIED + n)
     write_tree(folder / "media", {"index.html": '<video src="film.webm" preload="metadata"></video>'})
     (folder / "current").symlink_to("1")
-    write_tree(folder / "app", {"releases/0/assets/": "", "assets/": ""})
-    (folder / "app/current").symlink_to("releases/0")
     with actors.Site(network, authority, folder) as site:
         site.balancer = Node(site)
         yield site

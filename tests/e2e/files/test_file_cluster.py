@@ -144,3 +144,10 @@ def test_diagnose_names_the_real_cause_for_a_path(node, path, advice):
     print(report)
     assert advice in report and "application" not in report
     assert not [p for p in node.problems().values() if p["severity"] != "notice"]
+
+
+def test_diagnose_names_a_missing_fallback_once(node):
+    node.start(routes=f', {{ host = "www.example"; files = {{ root = "{node.www}"; fallback = "/typo.html"; }}; }}')
+    assert node.get("/orders") == 404
+    wait_until(lambda: "fallback" in node.ask("show failures"), what="the failure")
+    assert node.ask("diagnose www.example/orders").count("correct files.fallback") == 1

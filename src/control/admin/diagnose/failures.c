@@ -116,11 +116,18 @@ static struct textbuf *begin(struct diagnosis *d, const struct trial *t, bool is
 	return out;
 }
 
+/* Tests for a static file that was not sent. One kind of failure has several such causes. */
+static bool is_about_file(const struct failure *f)
+{
+	return text_eq(f->clue.name, CLUE_FILE);
+}
+
 /* Tests whether clients have had the same failure, which is then reported in its place. */
 static bool is_known(const struct report *r, const struct failure *f)
 {
 	for (const struct failure_item *i = r->items; i < r->items + r->n_items; i++)
-		if (i->is_local && i->row.recent > 0 && failure_is_same_kind(&i->row.failure, f))
+		if (i->is_local && i->row.recent > 0 && failure_is_same_kind(&i->row.failure, f) &&
+			(!is_about_file(f) || text_eq(i->row.failure.clue.text, f->clue.text)))
 			return true;
 	return false;
 }
@@ -247,7 +254,7 @@ static void judge_trial(struct report *r, const struct trial *t)
 		return judge_owner(r, t);
 	if (has_met_restart(r->cmd, t))
 		return depends_on(r->d, f->backend);
-	if (f->count > 0 && text_eq(f->clue.name, CLUE_FILE) && failure_blame(f) == BLAME_CLIENT)
+	if (is_about_file(f) && failure_blame(f) == BLAME_CLIENT && !is_known(r, f))
 		return explain(r, f, true, begin(r->d, t, false));
 	if (f->count > 0) {
 		/* An access rule has refused this node, or a passthrough server is not for HTTP clients. */

@@ -231,7 +231,8 @@ def test_a_listing_works_beside_hundreds_of_protected_names_and_says_if_they_are
 PAGES = 'SITE files = { root = "pages"; listing = true; };'
 
 
-@pytest.mark.parametrize("form", ['path = "PATH";', 'path = "PATH"; exact = true;', 'match = { path_exact = "PATH"; };'])
+@pytest.mark.parametrize("form", ['path = "PATH";', 'path = "PATH"; exact = true;',
+                                  'match = { path_exact = "PATH"; };'])
 @pytest.mark.parametrize("guarded, names", [
     ("/guide", "/guide /guide.html /v1/guide.html"), ("/guide.html", "/guide /guide.html /v1/guide"),
     ("/team/", "/team/ /team/index /team/index.html"), ("/team/index.html", "/team/index /team/index.html"),

@@ -178,14 +178,28 @@ static void ineligible_responses_are_not_compressed(void)
 	expect_uncompressed(r, GET(ACCEPT "Range: bytes=0-19\r\n"),
 		"HTTP/1.1 206 Partial Content\r\nContent-Type: text/plain\r\nContent-Range: bytes "
 		"0-19/40\r\n" LONG,
-		false);
-	expect_uncompressed(r, "HEAD / HTTP/1.1\r\nHost: a\r\n" ACCEPT "\r\n",
-		TEXT "ETag: \"x\"\r\nContent-Length: 20\r\nConnection: close\r\n\r\n", true);
+		true);
 	expect_uncompressed(r, "GET / HTTP/1.0\r\nHost: a\r\n" ACCEPT "\r\n", TEXT LONG, true);
 	expect_uncompressed(
 		r, GET(ACCEPT), "HTTP/1.1 304 Not Modified\r\nConnection: close\r\n\r\n", true);
 	expect_uncompressed(
 		r, GET(ACCEPT), "HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n", false);
+	rig_free(r);
+}
+
+static void head_has_the_headers_of_the_compressed_response(void)
+{
+	struct rig *r = rig_new(&(struct rig_options){.http = ROUTE});
+	int client = rig_connect(r);
+	int server = request(r, client, "HEAD / HTTP/1.1\r\nHost: a\r\n" ACCEPT "\r\n");
+	const char *h;
+
+	CHECK(send_text(server, TEXT "ETag: \"x\"\r\nContent-Length: 20\r\n\r\n"));
+	h = head(client);
+	CHECK(strstr(h, "\r\nContent-Encoding: gzip\r\n") && strstr(h, "W/\"x-aegislb\""));
+	CHECK(strstr(h, "\r\nVary: Accept-Encoding\r\n") && !strstr(h, "Content-Length"));
+	end(&client);
+	end(&server);
 	rig_free(r);
 }
 
@@ -340,6 +354,7 @@ int main(void)
 #define CASE(name) {#name, name}
 		CASE(response_is_compressed_and_its_headers_match),
 		CASE(ineligible_responses_are_not_compressed),
+		CASE(head_has_the_headers_of_the_compressed_response),
 		CASE(each_pause_of_the_server_is_flushed),
 		CASE(long_response_arrives_whole),
 		CASE(truncated_response_stays_truncated),

@@ -11,7 +11,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <stdio.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 enum { DEPTH_MAX = 128, LINKS_MAX = 40 };
@@ -22,6 +24,7 @@ struct walk {
 	char path[FILES_PATH_SIZE];
 	const char *rest; /* the part of `path` that is still ahead */
 	bool is_exact;
+	dev_t plain_device;
 };
 
 enum files_cause files_cause_of_mode(mode_t mode)
@@ -64,14 +67,39 @@ static bool may_be_respelled(int directory, const char *name)
 	       exists(directory, name);
 }
 
-/* Reads the directory until it has the name, or until another name shows that it tells letter cases apart. */
-static enum files_cause check_spelling(int directory, const char *name)
+dev_t files_plain_device(int directory)
+{
+	static const uint32_t types[] = {
+		EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC, BTRFS_SUPER_MAGIC, TMPFS_MAGIC};
+	struct statfs fs;
+	struct stat st;
+
+	if (fstatfs(directory, &fs) < 0 || fstat(directory, &st) < 0)
+		return 0;
+	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+		if ((uint32_t)fs.f_type == types[i])
+			return st.st_dev;
+	return 0;
+}
+
+/* ZFS can tell letter cases apart, and still accept another Unicode form of a name. */
+static bool may_be_normalized(const struct walk *w, int directory, const char *name)
+{
+	struct stat st;
+
+	return !http_is_all(span_str(name), HTTP_BYTE_TARGET) &&
+	       (fstat(directory, &st) < 0 || st.st_dev != w->plain_device);
+}
+
+/* Reads the directory until it has the name, or until another name shows that it tells letter cases apart, if that
+ * is enough. */
+static enum files_cause check_spelling(const struct walk *w, int directory, const char *name)
 {
 	int fd = openat(directory, ".", O_RDONLY | O_DIRECTORY);
 	DIR *all = fd < 0 ? NULL : fdopendir(fd);
 	const struct dirent *entry;
 	char other[NAME_MAX + 1];
-	bool has_tested = false;
+	bool may_test_case;
 
 	if (!all) {
 		int error = errno;
@@ -80,11 +108,12 @@ static enum files_cause check_spelling(int directory, const char *name)
 			close(fd);
 		return error == EACCES ? FILES_CAUSE_MISSING : files_cause_of_errno(error);
 	}
+	may_test_case = !may_be_normalized(w, directory, name);
 	while ((entry = readdir(all)) != NULL && !text_eq(entry->d_name, name)) {
-		if (has_tested || strlen(entry->d_name) > NAME_MAX ||
+		if (!may_test_case || strlen(entry->d_name) > NAME_MAX ||
 			!respell(entry->d_name, other))
 			continue;
-		has_tested = true;
+		may_test_case = false;
 		if (!exists(directory, other) && errno == ENOENT &&
 			exists(directory, entry->d_name))
 			break;
@@ -163,7 +192,7 @@ static enum files_cause step_down(struct walk *w, const char *name, struct files
 {
 	int directory = w->directories[w->depth];
 	enum files_cause cause = w->is_exact && may_be_respelled(directory, name)
-					 ? check_spelling(directory, name)
+					 ? check_spelling(w, directory, name)
 					 : FILES_CAUSE_NONE;
 
 	if (cause)
@@ -187,7 +216,7 @@ static enum files_cause step(struct walk *w, struct files_entry *e)
 	return text_eq(name, "..") ? step_up(w) : step_down(w, name, e);
 }
 
-struct files_entry files_lookup(int root, const char *path, bool is_exact)
+static struct files_entry walk(int root, const char *path, bool is_exact, dev_t plain_device)
 {
 	struct files_entry e = {.fd = -1};
 	size_t size = strlen(path) + 1;
@@ -198,6 +227,7 @@ struct files_entry files_lookup(int root, const char *path, bool is_exact)
 	w.directories[0] = root;
 	w.depth = w.n_links = 0;
 	w.is_exact = is_exact;
+	w.plain_device = plain_device;
 	w.rest = memcpy(w.path, path, size);
 	while (!e.cause && w.rest[0])
 		e.cause = step(&w, &e);
@@ -213,6 +243,11 @@ struct files_entry files_lookup(int root, const char *path, bool is_exact)
 	return e;
 }
 
+struct files_entry files_lookup(int root, const char *path, bool is_exact)
+{
+	return walk(root, path, is_exact, 0);
+}
+
 void files_entry_release(struct files_entry *e)
 {
 	if (e->fd >= 0)
@@ -225,6 +260,7 @@ void files_entry_release(struct files_entry *e)
 void files_cursor_init(struct files_cursor *c, int root)
 {
 	c->root = root;
+	c->plain_device = 0;
 	c->_directory = -1;
 }
 
@@ -248,17 +284,17 @@ struct files_entry files_cursor_lookup(struct files_cursor *c, const char *path,
 	struct files_entry e;
 
 	if (n == 1 || !name[0] || n >= sizeof(c->_path))
-		return files_lookup(c->root, path, is_exact);
+		return walk(c->root, path, is_exact, c->plain_device);
 	if (!is_at(c, span_of(path, n), is_exact)) {
 		files_cursor_clear(c);
 		*(char *)mempcpy(c->_path, path, n) = '\0';
-		e = files_lookup(c->root, c->_path, is_exact);
+		e = walk(c->root, c->_path, is_exact, c->plain_device);
 		if (e.cause) /* with the slash, it cannot be a file */
 			return e;
 		c->_directory = e.fd;
 		c->_is_exact = is_exact;
 	}
-	e = files_lookup(c->_directory, name, is_exact);
+	e = walk(c->_directory, name, is_exact, c->plain_device);
 	/* A link may leave the directory, and still stay within the folder. */
-	return e.cause == FILES_CAUSE_LINK ? files_lookup(c->root, path, is_exact) : e;
+	return e.cause == FILES_CAUSE_LINK ? walk(c->root, path, is_exact, c->plain_device) : e;
 }

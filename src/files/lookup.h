@@ -34,6 +34,10 @@ enum files_cause files_cause_of_mode(mode_t mode);
 /* Finds a decoded path. With `is_exact`, a name is missing unless its directory spells it the same. */
 struct files_entry files_lookup(int root, const char *path, bool is_exact);
 
+/* Returns the device of a directory if its file system normalizes Unicode only where it also ignores letter case, or
+ * else 0. The system call filter forbids this. */
+dev_t files_plain_device(int directory);
+
 /* Closes the descriptor, if there is one. */
 void files_entry_release(struct files_entry *e);
 
@@ -41,6 +45,7 @@ void files_entry_release(struct files_entry *e);
  * Clear it before serving a request that may have arrived after that directory was opened. */
 struct files_cursor {
 	int root;
+	dev_t plain_device; /* may be set to files_plain_device(), which makes some exact lookups cheaper */
 	int _directory; /* -1: none */
 	bool _is_exact;
 	char _path[FILES_PATH_SIZE]; /* of that directory, with a final slash */

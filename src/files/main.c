@@ -6,6 +6,7 @@
 
 #include "base/span.h"
 #include "files/confine.h"
+#include "files/lookup.h"
 #include "files/server.h"
 
 #include <signal.h>
@@ -55,6 +56,7 @@ int main(int argc, char **argv)
 	ignore_signals();
 	raise_file_limit();
 	folder.path = argv[1];
+	folder.plain_device = files_plain_device(folder.root);
 	folder.poller = epoll_create1(0);
 	if (folder.poller < 0 || sodium_init() < 0 ||
 		files_confine(folder.root, !text_eq(argv[2], "no-landlock")) != 0)

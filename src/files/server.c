@@ -332,6 +332,7 @@ void files_serve(const struct files_folder *folder)
 	list_init(&s.connections);
 	list_init(&s.listings);
 	files_cursor_init(&site.cursor, folder->root);
+	site.cursor.plain_device = folder->plain_device;
 	if (fstat(folder->root, &s.root) == 0)
 		take_spare(&s);
 	while (s.has_keeper || !is_unused(&s))

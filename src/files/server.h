@@ -3,11 +3,14 @@
 #ifndef FILES_SERVER_H
 #define FILES_SERVER_H
 
+#include <sys/types.h>
+
 struct files_folder {
 	int root;
-	const char *path; /* as configured; it led to `root` when the process started */
-	int keeper;	  /* each message on it brings a connection */
-	int poller;	  /* a new epoll instance */
+	dev_t plain_device; /* files_plain_device() of `root` */
+	const char *path;   /* as configured; it led to `root` when the process started */
+	int keeper;	    /* a message on it brings a connection, or is a health check */
+	int poller;	    /* a new epoll instance */
 };
 
 /* Serves connections until there is none, and no more can arrive. */

@@ -166,6 +166,25 @@ def test_storage_that_ignores_letter_case_gets_nobody_past_a_rule(authority, tmp
             fs.kill()
 
 
+@pytest.mark.skipif(not os.access("/dev/fuse", os.R_OK | os.W_OK), reason="needs /dev/fuse")
+def test_storage_that_tells_cases_apart_but_normalizes_unicode_gets_nobody_past_a_rule(authority, tmp_path):
+    write_tree(tmp_path, {"zfs/": "", "www/index.html": "home", "www/й/a.txt": "secret", "www/я/a.txt": "open"})
+    sites = {"plain": 'files = "DIR/zfs";',
+             "ruled": 'files = "DIR/zfs";' + paths('path = "/%D0%B9"; respond = { status = 403; };')}
+    with endpoints.loopback_namespace() as namespace:
+        fs = Process(namespace, tmp_path / "fs", "unshare", "--mount", sys.executable,
+                     Path(endpoints.__file__).parents[1] / "peers/caseless_fs.py", tmp_path / "www", tmp_path / "zfs",
+                     "normalizing")
+        try:
+            wait_until(lambda: "mounted" in fs.log(), 30, "the mount")
+            with FilesLab(namespace, authority, tmp_path, sites,
+                          prefix=["nsenter", f"--mount=/proc/{fs.pid}/ns/mnt"]) as lab:
+                assert Visitor(lab, "h1").statuses(
+                    "plain/%D0%B8%CC%86/a.txt ruled/%D0%B8%CC%86/a.txt ruled/%D1%8F/a.txt") == [200, 404, 200]
+        finally:
+            fs.kill()
+
+
 # --- files that the client does not name ---
 
 @pytest.mark.parametrize("rule, status", [("PASSWORD", 401), ("VPN", 403), ("BLOCK", 403)])

@@ -78,6 +78,9 @@ def test_paused_listings_make_no_other_one_fail(node, helper):
 @pytest.mark.real_root
 @pytest.mark.parametrize("name, most", [("2026.10", 0), ("%E6%97%A5%E6%9C%AC%E8%AA%9E", 1)])
 def test_a_name_without_letters_needs_no_scan(node, helper, tmp_path, name, most):
+    kind = subprocess.check_output(["stat", "-f", "-c", "%T", tmp_path], text=True).strip()
+    if "%" in name and kind not in ("ext2/ext3", "xfs", "btrfs", "tmpfs"):
+        pytest.skip(f"{kind} may normalize Unicode")
     with directory_reads(helper, tmp_path / "calls") as reads:
         assert node.get(f"/many/{name}") in ("a", "b")
     assert len(reads) <= most

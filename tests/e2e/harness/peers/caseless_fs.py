@@ -1,6 +1,8 @@
 """A read-only FUSE view of a folder that ignores letter case and final dots, as FAT and SMB do.
 
-Usage: caseless_fs.py SOURCE MOUNTPOINT. The structures are those of <linux/fuse.h>, version 7.31.
+With `normalizing`, it ignores only how a character is composed, as ZFS can.
+
+Usage: caseless_fs.py SOURCE MOUNTPOINT [normalizing]. The structures are those of <linux/fuse.h>, version 7.31.
 """
 
 import ctypes
@@ -8,6 +10,7 @@ import errno
 import os
 import struct
 import sys
+import unicodedata
 
 LOOKUP, FORGET, GETATTR, OPEN, READ, RELEASE, INIT, OPENDIR, READDIR, RELEASEDIR, BATCH_FORGET = (
     1, 2, 3, 14, 15, 18, 26, 27, 28, 29, 42)
@@ -19,9 +22,13 @@ def attributes(node):
     return struct.pack("6Q10I", node, st.st_size, 0, 0, int(st.st_mtime), 0, 0, 0, 0, st.st_mode, 1, 0, 0, 0, 4096, 0)
 
 
+def key_of(name):
+    return unicodedata.normalize("NFD", name) if sys.argv[3:] else name.lower().rstrip(".")
+
+
 def look_up(directory, name):
     for own in os.listdir(directory):
-        if own.lower() == name.lower().rstrip("."):
+        if key_of(own) == key_of(name):
             if (path := f"{directory}/{own}") not in nodes:
                 nodes.append(path)
             return struct.pack("Q32x", nodes.index(path)) + attributes(nodes.index(path))

@@ -97,6 +97,7 @@ def test_a_denial_by_landlock_is_named_as_the_cause(node):
     with node.start().request() as response:
         assert response.status == 403 and b"Landlock" in (body := response.read()) and b"chmod" not in body
     wait_until(lambda: "eCryptfs" in node.ask("show failures"), what="the advice")
+    assert "eCryptfs" in node.problems()["files_denied"]["text"]
     assert "eCryptfs" in (report := node.ask("diagnose www.example")) and "chmod" not in report
 
 

@@ -32,6 +32,7 @@ struct pass {
 	struct problems *list;
 	const struct server *unchecked; /* one whose check this node could not start */
 	unsigned n_clues;
+	bool has_folder;
 	int landlock_error;    /* of some folder */
 	bool is_restart;       /* the current backend's outage is no fault so far */
 	struct textbuf advice; /* for the current server */
@@ -636,6 +637,7 @@ void problems_of_backends(const struct subsystems *deps, struct problems *list)
 
 		if (b->conf->elsewhere)
 			continue;
+		p.has_folder |= b->conf->files != NULL;
 		p.is_restart = is_harmless_restart(deps->process->config, b);
 		if (holds_requests(b))
 			report_restart(&p, b);
@@ -648,6 +650,8 @@ void problems_of_backends(const struct subsystems *deps, struct problems *list)
 	}
 	textbuf_release(&p.advice);
 	problems_of_nodes(deps, list);
+	if (p.has_folder)
+		problems_of_denied_files(deps, list);
 	if (p.landlock_error == EOPNOTSUPP)
 		problems_add(list, &problem_files_unconfined, NULL,
 			"static files are served without Landlock, because the kernel was booted "

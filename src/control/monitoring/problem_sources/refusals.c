@@ -5,6 +5,7 @@
 #include "config/access/rewrites.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/failures/failures.h"
+#include "files/causes.h"
 #include "runtime/route.h"
 
 #include <stdio.h>
@@ -20,6 +21,13 @@ PROBLEM_KIND(proxy_refused, PROBLEM_WARNING,
 	"minutes. A notice below 5 headers.",
 	"Give that proxy its own source address, and add that to `accept_proxy`. Any program there "
 	"can then claim any client address.");
+PROBLEM_KIND(files_denied, PROBLEM_WARNING,
+	"In the last 5 minutes, the system refused to open a [static file](static-files.md) that "
+	"everyone may read. A notice below 5 requests.",
+	"Landlock cannot handle eCryptfs, so move the folder out of it. On another file system, "
+	"check the group's permissions, ACLs, SELinux and AppArmor.");
+
+enum { DENIALS_MIN = 5 };
 
 /* `owner` is NULL if it is unknown. */
 static void report_rewrite(const struct config_listener *l, const char *host, const char *path,
@@ -128,5 +136,26 @@ void problems_of_refusals(
 		if (f->is_named || !has_unnamed) /* invented hosts must not fill the list */
 			report_rewrite(l, f->is_named ? f->host : "*", f->path, NULL, list);
 		has_unnamed |= !f->is_named;
+	}
+}
+
+void problems_of_denied_files(const struct subsystems *deps, struct problems *list)
+{
+	const struct files_cause_text *denied = &files_causes[FILES_CAUSE_DENIED];
+	uint64_t now_ms = mono_now().us / 1000;
+	struct problem p = problem_files_denied;
+	struct failure_row row;
+
+	for (size_t i = 0; i < FAILURE_KINDS_MAX; i++) {
+		const struct failure *f = &row.failure;
+
+		if (!failure_table_row(failures_table(deps->failures), i, now_ms, &row) ||
+			row.recent == 0 || !text_eq(f->clue.name, CLUE_FILE) ||
+			!text_eq(f->clue.text, denied->name))
+			continue;
+		if (row.recent < DENIALS_MIN)
+			p.severity = PROBLEM_NOTICE;
+		/* One is enough, and invented hosts must not fill the list. */
+		return problems_add(list, &p, f->backend, "%s: %s", denied->text, denied->cure);
 	}
 }

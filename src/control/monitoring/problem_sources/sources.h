@@ -11,6 +11,7 @@
 void problems_of_backends(const struct subsystems *deps, struct problems *list);
 void problems_of_nodes(const struct subsystems *deps, struct problems *list);
 void problems_of_listeners(const struct subsystems *deps, struct problems *list);
+void problems_of_denied_files(const struct subsystems *deps, struct problems *list);
 void problems_of_refusals(
 	const struct subsystems *deps, const struct config_listener *l, struct problems *list);
 void problems_of_unprotected_routes(const struct config *c, struct problems *list);

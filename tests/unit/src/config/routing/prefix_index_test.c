@@ -25,7 +25,7 @@ static const char *pick(const char *const *all, size_t n)
 static void print_path(FILE *out)
 {
 	for (uint64_t n = 1 + prng_below(&prng, 3); n > 0; n--)
-		fprintf(out, "/%s", PICK("a", "b", "ab", "a.b", capital, "d"));
+		fprintf(out, "/%s", PICK("a", "b", "ab", "a.b", capital, "c"));
 }
 
 static const char *regex_end(void)
@@ -93,14 +93,14 @@ static struct config *random_config(bool has_paths)
 	FILE *out = open_memstream(&text, &n);
 	struct config *config;
 
-	capital = has_paths ? "C" : "A";
+	capital = has_paths ? "D" : "A";
 	fputs("mode = \"http\"; routes = (", out);
 	fputs(has_paths ? "{ backend = \"b\"; paths = (" : "", out);
 	for (int i = has_paths; i < 130; i++)
 		print_route(out, i - has_paths, has_paths);
 	fputs(has_paths ? "); } );" : ");", out);
 	fclose(out);
-	capital = has_paths ? PICK("A", "c") : "A";
+	capital = has_paths ? PICK("A", "d") : "A";
 	config = case_listener(text);
 	free(text);
 	return config;

@@ -38,6 +38,7 @@ bool files_is_overwritten(struct files_overwrite *o, int fd)
 	if (fstat(fd, &st) <
 		0) /* NFS forgets a deleted file, but the next read decides about that */
 		return false;
+	/* A log never shrinks, and gets a new time only as it grows. */
 	if (st.st_size < o->_size ||
 		(st.st_size == o->_size && !is_same_time(st.st_mtim, o->_modified)))
 		return true;

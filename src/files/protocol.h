@@ -28,7 +28,7 @@
 #define FILES_HEADER_PROTECTED_INDEX "Folder-Protected-Index"
 /* Other paths may have other rules, so the file system must not accept another spelling of a name. */
 #define FILES_HEADER_EXACT "Folder-Exact"
-/* A sum of the following. They grant and never withhold, because a package upgrade replaces the helper before the
+/* A sum of the following. Without a bit the helper sends less, never more, because a package upgrade replaces the helper before the
  * proxy. */
 #define FILES_HEADER_MAY "Folder-May"
 enum {
@@ -36,8 +36,8 @@ enum {
 	FILES_MAY_GET_OLD_INDEX = 2,
 	FILES_MAY_GET_NOT_FOUND = 4,
 	FILES_MAY_GET_SOURCE = 8, /* of PHP */
-	FILES_MAY_KNOW_UNLISTED =
-		16, /* FILES_HEADER_LISTING is absent only because its value is too long */
+	/* The route has listings, but the value of FILES_HEADER_LISTING is too long to send. */
+	FILES_LISTING_OVERFLOWS = 16,
 };
 
 /* In a response with an error, the name of its cause (causes.h). The proxy removes it. */

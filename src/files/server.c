@@ -41,8 +41,8 @@ struct server {
 	const struct files_folder *folder;
 	struct stat root;
 	struct files_site *site; /* its cursor lasts for the requests of one epoll_wait() */
-	struct list connections; /* the one that has made progress last is the last */
-	struct list listings;	 /* the others, of which only the first takes steps */
+	struct list connections; /* all but the listings, ordered by when they last sent */
+	struct list listings;	 /* those in CONNECTION_LISTING; only the first takes steps */
 	size_t n_listings;
 	size_t held;	 /* the sum of all response.bytes */
 	int spare;	 /* a descriptor to give up for the next connection; -1: none is accepted */
@@ -119,6 +119,7 @@ static void accept_connections(struct server *s)
 	} while ((error == 0 || error == -EMSGSIZE) && s->spare >= 0);
 	if (error == -EAGAIN && s->spare >= 0)
 		return;
+	/* Either no descriptor is left, and take_spare() resumes later, or the keeper has closed its end. */
 	watch_keeper(s, EPOLL_CTL_DEL);
 	s->has_keeper = error == 0 || error == -EMSGSIZE || error == -EAGAIN;
 	s->is_outdated = true;
@@ -175,9 +176,12 @@ static bool send_response(struct server *s, struct connection *c)
 	if (c->sent < r->bytes.len || r->left > 0) {
 		c->state = CONNECTION_SENDING;
 		move_to_end(&s->connections, c);
-		return was_sending ||
-		       (watch(s, EPOLL_CTL_MOD, c, EPOLLOUT) &&
-			       (r->left == 0 || !files_is_overwritten(&r->overwrite, r->fd)));
+		if (was_sending)
+			return true;
+		if (r->left > 0 &&
+			files_is_overwritten(&r->overwrite, r->fd)) /* takes the sample */
+			return false;
+		return watch(s, EPOLL_CTL_MOD, c, EPOLLOUT);
 	}
 	if (r->is_last || !s->has_keeper)
 		return false;
@@ -279,6 +283,7 @@ static void make_room(struct server *s)
 
 		if (s->held <= HELD_MAX)
 			return;
+		/* A listing has no file. The only one that is held may have any size. */
 		if (c->state == CONNECTION_SENDING && c->response.fd < 0 &&
 			s->held > c->response.bytes.len)
 			connection_free(s, c);
@@ -300,10 +305,9 @@ static void run_once(struct server *s)
 {
 	struct epoll_event events[EVENTS_MAX];
 	bool was_unused = is_unused(s);
-	int n = epoll_wait(s->folder->poller, events, EVENTS_MAX,
-		was_unused	    ? LINGER_MS
-		: s->n_listings > 0 ? 0
-				    : -1);
+	int busy_timeout_ms = s->n_listings > 0 ? 0 : -1;
+	int n = epoll_wait(
+		s->folder->poller, events, EVENTS_MAX, was_unused ? LINGER_MS : busy_timeout_ms);
 
 	/* Files get their times from this clock, which needs no system call. */
 	clock_gettime(CLOCK_REALTIME_COARSE, &s->site->now);

@@ -168,7 +168,7 @@ static void send_directory(struct exchange *x, const struct files_entry *directo
 		*name = '\0';
 		if (q->listing.p)
 			return send_listing(x, directory);
-		return q->may & FILES_MAY_KNOW_UNLISTED ? refuse(x, FILES_CAUSE_RULES)
+		return q->may & FILES_LISTING_OVERFLOWS ? refuse(x, FILES_CAUSE_RULES)
 							: send_fallback(x, FILES_CAUSE_NO_INDEX);
 	}
 	if (text_eq(name, FILES_INDEX) ? !q->protected_index.p : q->may & FILES_MAY_GET_OLD_INDEX)

@@ -168,7 +168,7 @@ static unsigned put_directory(struct wire_writer *w, struct target *t)
 	if (may_get(t, FILES_OLD_INDEX))
 		may |= FILES_MAY_GET_OLD_INDEX;
 	if (t->request.route->files->listing && !put_listing(w, t))
-		may |= FILES_MAY_KNOW_UNLISTED;
+		may |= FILES_LISTING_OVERFLOWS;
 	return may;
 }
 

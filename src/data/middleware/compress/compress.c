@@ -286,6 +286,7 @@ static void edit_headers(
 static void confirm_by_date(const struct compression *c, const struct properties *f,
 	bool is_compressed, struct http_response *response)
 {
+	/* The length matters only for a type that is compressed. Many servers send 0 in a 304. */
 	if (f->has_type && (!f->has_wanted_type || response->upstream->length > 0)) {
 		if (is_compressed)
 			mark_etags(&c->body.x->head, response);

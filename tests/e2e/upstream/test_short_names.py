@@ -25,6 +25,7 @@ DOCKER, LAN, ONE, TWO = "127.0.0.11", "127.0.0.2", "127.0.1.1", "127.0.1.2"
 A, PTR = 1, 12
 DOCKER_TTL = 600
 RCODES = {"servfail": 2, "nxdomain": 3, "refused": 5, "timeout": None}
+LONG_CONNECT = 'timeouts = { connect = "5m"; };'
 
 
 class Nameserver(socketserver.BaseRequestHandler):
@@ -52,12 +53,13 @@ class Nameserver(socketserver.BaseRequestHandler):
 
 class Node(Discovering):
     def launch(self, nameserver, health='health = "off";', servers='"app:80"', search="lan", max_ttl="10m",
-               min_ttl="1s", workers=1):
+               min_ttl="1s", workers=1, timeouts=""):
         self.conf.write_text(f"""
             workers = {workers}; state_dir = "{self.folder}/state"; status = {{ socket = "{self.folder}/socket"; }};
             dns = {{ nameservers = ["{nameserver}"]; search = ["{search}"]; max_ttl = "{max_ttl}";
                      min_ttl = "{min_ttl}"; }};
-            listeners = ( {{ mode = "http"; bind = "127.0.0.1:{self.port}"; routes = ( {{ backend = "app"; }} ); }} );
+            listeners = ( {{ mode = "http"; bind = "127.0.0.1:{self.port}"; {timeouts}
+                             routes = ( {{ backend = "app"; }} ); }} );
             backends = ( {{ name = "app"; servers = [{servers}]; {health} }} );""")
         self.begin()
         self.expect("app")
@@ -285,7 +287,10 @@ def test_no_request_reaches_the_successor_of_a_stopped_container(dns, node, fail
 
 @contextlib.contextmanager
 def stalled_connect(node, address):
-    """Yields a request whose connect to a full listen queue completes after the block, if its SYN is repeated."""
+    """Yields a request whose connect to a full listen queue completes after the block, when its SYN is repeated.
+
+    The node needs LONG_CONNECT. With the default timeout, it gives up if the block takes more than a second.
+    """
     def is_connecting():
         rows = [line.split() for line in Path("/proc/thread-self/net/tcp").read_text().splitlines()]
         return any(row[2].endswith(":0050") and row[3] == "02" for row in rows)
@@ -303,7 +308,7 @@ def stalled_connect(node, address):
 
 
 def test_reload_that_renames_the_backend_drops_no_connecting_request(dns, node):
-    node.launch(DOCKER, min_ttl="10m")
+    node.launch(DOCKER, min_ttl="10m", timeouts=LONG_CONNECT)
     node.app.end()
     with stalled_connect(node, ONE) as request:
         node.conf.write_text(node.conf.read_text().replace('"app"', '"web"'))
@@ -314,7 +319,7 @@ def test_reload_that_renames_the_backend_drops_no_connecting_request(dns, node):
 def test_connecting_request_does_not_reach_the_successor_of_a_removed_replica(dns, node):
     node.serve(TWO, "second")
     dns.names = {"app": [ONE, TWO]}
-    node.launch(DOCKER, max_ttl="1s")
+    node.launch(DOCKER, max_ttl="1s", timeouts=LONG_CONNECT)
     node.expect("second")  # so the first replica is next
     node.app.end()
     with stalled_connect(node, ONE) as request:

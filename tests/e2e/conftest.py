@@ -116,8 +116,8 @@ def pytest_runtest_makereport(item, call):
     outcome = yield
     report = outcome.get_result()
     if report.failed:
-        for fixture in ("site", "towns"):
-            report.sections += item.funcargs[fixture].logs() if fixture in item.funcargs else []
+        for fixture in map(item.funcargs.get, ("site", "towns")):
+            report.sections += fixture.logs() if hasattr(fixture, "logs") else []  # a parameter can have that name
 
 
 @pytest.fixture(scope="session")

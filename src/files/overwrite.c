@@ -35,8 +35,8 @@ bool files_is_overwritten(struct files_overwrite *o, int fd)
 	if (!o->_has_ends)
 		o->_ends = hash_ends(fd, o->_size);
 	o->_has_ends = true;
-	if (fstat(fd, &st) <
-		0) /* NFS forgets a deleted file, but the next read decides about that */
+	/* NFS forgets a deleted file. Whether that ends the download is left to the next read. */
+	if (fstat(fd, &st) < 0)
 		return false;
 	/* A log never shrinks, and gets a new time only as it grows. */
 	if (st.st_size < o->_size ||

@@ -178,8 +178,8 @@ static bool send_response(struct server *s, struct connection *c)
 		move_to_end(&s->connections, c);
 		if (was_sending)
 			return true;
-		if (r->left > 0 &&
-			files_is_overwritten(&r->overwrite, r->fd)) /* takes the sample */
+		/* This first call samples the content, with which the later ones compare. */
+		if (r->left > 0 && files_is_overwritten(&r->overwrite, r->fd))
 			return false;
 		return watch(s, EPOLL_CTL_MOD, c, EPOLLOUT);
 	}

@@ -163,6 +163,8 @@ static void send_directory(struct exchange *x, const struct files_entry *directo
 	const struct files_request *q = x->request;
 	struct files_entry index = find_index(x);
 	char *name = strrchr(x->path, '/') + 1;
+	bool may_get_index = text_eq(name, FILES_INDEX) ? !q->protected_index.p
+							: q->may & FILES_MAY_GET_OLD_INDEX;
 
 	if (index.cause == FILES_CAUSE_MISSING) {
 		*name = '\0';
@@ -171,7 +173,7 @@ static void send_directory(struct exchange *x, const struct files_entry *directo
 		return q->may & FILES_LISTING_OVERFLOWS ? refuse(x, FILES_CAUSE_RULES)
 							: send_fallback(x, FILES_CAUSE_NO_INDEX);
 	}
-	if (text_eq(name, FILES_INDEX) ? !q->protected_index.p : q->may & FILES_MAY_GET_OLD_INDEX)
+	if (may_get_index)
 		return send_entry(x, &index, q->max_age_s);
 	/* Under its own URL, the visitor meets its access rule. */
 	files_entry_release(&index);

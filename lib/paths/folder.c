@@ -53,8 +53,7 @@ struct paths_folder_fault paths_folder_fault(int error)
 			"it is not a folder", "in `files`, name the folder that has the file"};
 	case EACCES:
 		return (struct paths_folder_fault){"aegislb's user may not enter the folder",
-			"run `chmod o+rx` on it, or move it to /srv if a directory above it is "
-			"private"};
+			"let that user enter it and each directory above it, or move it to /srv"};
 	case EXDEV:
 		return (struct paths_folder_fault){
 			"a link leads through a directory that not everyone may enter",

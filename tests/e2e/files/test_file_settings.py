@@ -87,7 +87,7 @@ def test_a_home_directory_is_a_warning_only_for_the_system_service(folder):
 @pytest.mark.real_root
 def test_the_folder_is_checked_as_the_configured_user(folder):
     result = run(folder, site('files = "closed";', 'user = "nobody";'))
-    assert "aegislb's user may not enter the folder; run `chmod o+rx` on it" in result.stderr
+    assert "aegislb's user may not enter the folder; let that user enter it" in result.stderr
 
 
 @pytest.mark.parametrize("keys, message", [

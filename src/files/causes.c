@@ -20,8 +20,9 @@ const struct files_cause_text files_causes[FILES_CAUSES] = {
 		"a symbolic link is absolute, leaves the folder or loops",
 		"make it a relative link within the folder, or copy its target there"},
 	[FILES_CAUSE_PRIVATE] = {"private", 403, false,
-		"the file or its directory is not readable by everyone (chmod -R o+rX)",
-		"if the whole folder is public, run `chmod -R o+rX` on it"},
+		"the file or its directory is not readable by everyone (chmod -R o+rX, if the "
+		"whole folder is public)",
+		"run `chmod -R o+rX` on the folder, provided that all of it is public"},
 	[FILES_CAUSE_DENIED] = {"denied", 403, false,
 		"Landlock or another policy denies access that the file's mode allows",
 		"Landlock cannot handle eCryptfs, so move the folder out of it, for example to "

@@ -55,3 +55,9 @@ def test_advice_says_whom_it_admits(weakening):
 def test_no_advice_opens_a_guard_completely():
     reckless = r"chmod (0?666|0?777|[ao]\+)|setenforce|--privileged|(disable|turn off) the firewall|0\.0\.0\.0/0"
     assert not [message for message in messages() if re.search(reckless, message[1])]
+
+
+def test_advice_to_publish_files_says_that_all_of_them_must_be_public():
+    advice = [(path, text) for path, text in messages() if re.search(r"chmod (-\w+ )+(0?666|0?777|[ao]\+)", text)]
+    assert advice, "the wording has changed, so update the pattern"
+    assert not [(path, text) for path, text in advice if not re.search("(whole folder|all of it) is public", text)]

@@ -1,29 +1,20 @@
 // The views behind the tabs. Each names the data that it needs and returns its elements.
 
 import {actionButton, areEnabled} from "./actions.js";
-import {dailyBars, historyCard} from "./charts.js";
+import {certificatesView} from "./certificates.js";
+import {dailyBars} from "./charts.js";
+import {counter, loadColumns, nameColumn, number} from "./columns.js";
 import {card, html, message, viewUrl} from "./dom.js";
 import {age, bytes, clock, count, duration, joined, milliseconds, plural} from "./format.js";
 import {failureSubject, includesHost, isFault, outcome, remedy} from "./hosts.js";
-import {pathOf, writtenName, writtenServer, writtenText} from "./names.js";
+import {pathOf, writtenName, writtenText} from "./names.js";
+import {overviewView} from "./overview.js";
 import {shortTarget, siteBackends} from "./sites.js";
-import {backendState, failureTone, memberTone, protocolOf, serverLabel, serviceTone, toneOf, worstFirst} from "./status.js";
+import {backendState, failureTone, protocolOf, serverLabel, serviceTone, toneOf, worstFirst} from "./status.js";
 import {table} from "./table.js";
-import {topologyCard} from "./topology.js";
 
-const number = (label, text, small) => ({label, text, small, class: "number"});
-const nameColumn = (label, text, small) => ({label, text, small, class: "name", shown: writtenServer});
-const counter = (label, key) => number(label, row => count(row[key]));
 const actionColumn = node => areEnabled() ? [{label: "Action", class: "action", node}] : [];
 const actionsNote = ({actions}) => !actions.enabled && html("p", {class: "muted"}, message(actions.reason));
-
-const loadColumns = [
-    number("Open", row => count(row.scur), row => row.slim && `of ${count(row.slim)}`),
-    counter("New/s", "rate"),
-    counter("Total", "stot"),
-    number("In", row => bytes(row.bin)),
-    number("Out", row => bytes(row.bout)),
-];
 
 // --- failures ---
 
@@ -48,46 +39,6 @@ function failureView({failures: {failures: rows, missing, omitted}}) {
             rows.filter(byClient), 10),
     ];
 }
-
-// --- overview ---
-
-function members({cluster: name, node, members: rows, vips, quorum}) {
-    const self = rows.find(member => member.name === node) || {};
-    const differs = m => m.role === self.role && m.config_digest && m.config_digest !== self.config_digest;
-    const owned = m => vips.filter(vip => vip.owner === m.name);
-    const votes = `${quorum.met ? "quorum" : "no quorum"}, ${quorum.alive} of ${quorum.voters} voters alive`;
-    return table({title: "Cluster", note: joined(name, quorum.voters > 0 && votes), rows: worstFirst(rows, memberTone),
-        key: m => m.name, first: 10, columns: [
-            {label: "Member", class: "name", text: m => m.name, small: m => joined(m.role, m.address)},
-            {label: "State", class: "state", pill: m => [m.state, memberTone(m)], small: m => m.since && `for ${age(m.since)}`},
-            {label: "VIPs", class: "wide", text: m => joined(...owned(m).map(vip => vip.address)),
-                small: m => joined(...owned(m).map(vip => `on ${vip.interface} for ${age(vip.since)}`))},
-            {label: "Version", class: "version", text: m => m.version, small: m => differs(m) && "configuration differs"},
-            number("Round trip", m => m.name === node ? "this node" : m.rtt_ms && m.state === "alive" ? milliseconds(m.rtt_ms) : "–"),
-        ]});
-}
-
-// Hosts with exceptions come first, because they are the ones to review.
-const accessTable = hosts => table({title: "Who may enter", note: "by this node's routes", first: 10, empty: "No routes.",
-    rows: [...hosts].sort((a, b) => (b.exceptions.length > 0) - (a.exceptions.length > 0)),
-    key: row => `access ${row.host || `* ${row.listener}`}`, columns: [
-        {label: "Host", class: "name wide", text: row => row.host ? writtenName(row.host) : `other names on ${row.listener}`},
-        {label: "Access", class: "result access", pill: row => [row.who, "plain"]},
-        {label: "Exceptions", class: "result long", node: ({exceptions}) => exceptions.length > 0 &&
-            html("ul", {}, exceptions.map(({where, who}) => html("li", {}, `except ${where}: `, html("strong", {}, who))))},
-    ]});
-
-const overview = data => [
-    topologyCard(data),
-    accessTable(data.access),
-    historyCard(data.history),
-    data.cluster.cluster !== null && members(data.cluster),
-    table({title: "Listeners", rows: data.stat.listeners, key: row => row.pxname, first: 10, empty: "No listeners.", columns: [
-        {label: "Listener", class: "name", text: row => row.pxname},
-        {label: "State", class: "state", pill: row => [row.status, toneOf(row)]},
-        ...loadColumns, counter("Limited", "dcon"), counter("Refused", "ereq"),
-    ]}),
-];
 
 // --- servers ---
 
@@ -198,34 +149,6 @@ const responses = data => [
     responseTable("By server", "Server", data.responses.filter(row => row.server !== null)),
 ];
 
-// --- certificates ---
-
-function validity({acme, trouble, not_after: end}) {
-    const days = Math.floor((new Date(end) - Date.now()) / 86400000);
-    if (acme && !acme.issued)
-        return ["not issued", acme.state === "failing" ? "bad" : "warn"];
-    if (days < 0)
-        return ["expired", "bad"];
-    return [`${plural(days, "day")} left`, trouble || acme && acme.state === "failing" ? "warn" : "good"];
-}
-
-const renewal = ({acme}) => !acme ? "from file" : joined(`ACME ${acme.state}${acme.node ? ` on ${acme.node}` : ""}`, acme.step,
-    acme.next_renewal && `next ${acme.state === "valid" ? "renewal" : "attempt"} ${clock(acme.next_renewal)}`);
-const renewalDetail = ({acme, file}) => !acme ? file : joined(acme.failures > 0 && plural(acme.failures, "failure"),
-    acme.last_error && `last error: ${acme.last_error}`, acme.storage_error && `cannot be saved: ${acme.storage_error}`);
-
-const certificates = data => [table({title: "Certificates", empty: "No listener terminates TLS on this node.",
-    rows: worstFirst([...data.certs].sort((a, b) => a.not_after.localeCompare(b.not_after)), cert => validity(cert)[1]),
-    matches: (cert, word) => cert.names.includes(word.replace(/^[^.]+/, "*")),
-    columns: [
-        {label: "Names", class: "name wide", text: cert => cert.names.join(", ") || "no names"},
-        {label: "Validity", pill: validity},
-        {label: "Expires", text: cert => cert.acme && !cert.acme.issued ? "–" : clock(cert.not_after), small: cert => cert.trouble},
-        {label: "Issuer", class: "long", text: cert => cert.issuer, small: cert => joined(cert.key_type, cert.ocsp && "OCSP stapled")},
-        {label: "Listener", text: cert => cert.listener},
-        {label: "Renewal", class: "wide", text: renewal, small: renewalDetail},
-    ]})];
-
 // --- traffic ---
 
 function trafficTable(title, totals) {
@@ -277,12 +200,12 @@ const events = data => [table({title: "Events", note: "newest first", rows: data
 
 // `search` is the placeholder of the search field.
 export const views = new Map([
-    ["overview", {label: "Overview", needs: ["stat", "history", "responses", "certs", "access"], render: overview}],
+    ["overview", overviewView],
     ["failures", {label: "Failures", needs: [], render: failureView, search: "Search by host, node or cause"}],
     ["servers", {label: "Servers", needs: ["stat", "responses"], render: servers, search: "Search by name, address or state"}],
     ["routes", {label: "Routes", needs: ["stat", "responses"], render: routes, search: "Search by host, middleware or source"}],
     ["responses", {label: "Status codes", needs: ["responses"], render: responses, search: "Search by backend, server or code"}],
-    ["certificates", {label: "Certificates", needs: ["certs"], render: certificates, search: "Search by name, issuer or state"}],
+    ["certificates", certificatesView],
     ["traffic", {label: "Traffic", needs: ["traffic"], render: traffic, search: "Search by service"}],
     ["bans", {label: "Bans", needs: ["bans"], render: bans, search: "Search by address, node or reason"}],
     ["events", {label: "Events", needs: ["events"], render: events, search: "Search events"}],

@@ -1,0 +1,50 @@
+// The Overview tab.
+
+import {historyCard} from "./charts.js";
+import {counter, loadColumns, number} from "./columns.js";
+import {html} from "./dom.js";
+import {age, joined, milliseconds} from "./format.js";
+import {writtenName} from "./names.js";
+import {memberTone, toneOf, worstFirst} from "./status.js";
+import {table} from "./table.js";
+import {topologyCard} from "./topology.js";
+
+function members({cluster: name, node, members: rows, vips, quorum}) {
+    const self = rows.find(member => member.name === node) || {};
+    const differs = m => m.role === self.role && m.config_digest && m.config_digest !== self.config_digest;
+    const owned = m => vips.filter(vip => vip.owner === m.name);
+    const votes = `${quorum.met ? "quorum" : "no quorum"}, ${quorum.alive} of ${quorum.voters} voters alive`;
+    return table({title: "Cluster", note: joined(name, quorum.voters > 0 && votes), rows: worstFirst(rows, memberTone),
+        key: m => m.name, first: 10, columns: [
+            {label: "Member", class: "name", text: m => m.name, small: m => joined(m.role, m.address)},
+            {label: "State", class: "state", pill: m => [m.state, memberTone(m)], small: m => m.since && `for ${age(m.since)}`},
+            {label: "VIPs", class: "wide", text: m => joined(...owned(m).map(vip => vip.address)),
+                small: m => joined(...owned(m).map(vip => `on ${vip.interface} for ${age(vip.since)}`))},
+            {label: "Version", class: "version", text: m => m.version, small: m => differs(m) && "configuration differs"},
+            number("Round trip", m => m.name === node ? "this node" : m.rtt_ms && m.state === "alive" ? milliseconds(m.rtt_ms) : "–"),
+        ]});
+}
+
+// Hosts with exceptions come first, because they are the ones to review.
+const accessTable = hosts => table({title: "Who may enter", note: "by this node's routes", first: 10, empty: "No routes.",
+    rows: [...hosts].sort((a, b) => (b.exceptions.length > 0) - (a.exceptions.length > 0)),
+    key: row => `access ${row.host || `* ${row.listener}`}`, columns: [
+        {label: "Host", class: "name wide", text: row => row.host ? writtenName(row.host) : `other names on ${row.listener}`},
+        {label: "Access", class: "result access", pill: row => [row.who, "plain"]},
+        {label: "Exceptions", class: "result long", node: ({exceptions}) => exceptions.length > 0 &&
+            html("ul", {}, exceptions.map(({where, who}) => html("li", {}, `except ${where}: `, html("strong", {}, who))))},
+    ]});
+
+const overview = data => [
+    topologyCard(data),
+    accessTable(data.access),
+    historyCard(data.history),
+    data.cluster.cluster !== null && members(data.cluster),
+    table({title: "Listeners", rows: data.stat.listeners, key: row => row.pxname, first: 10, empty: "No listeners.", columns: [
+        {label: "Listener", class: "name", text: row => row.pxname},
+        {label: "State", class: "state", pill: row => [row.status, toneOf(row)]},
+        ...loadColumns, counter("Limited", "dcon"), counter("Refused", "ereq"),
+    ]}),
+];
+
+export const overviewView = {label: "Overview", needs: ["stat", "history", "responses", "certs", "access"], render: overview};

@@ -16,7 +16,10 @@ enum {
 	ACCESS_METHOD_MAX = 32,
 	ACCESS_PATH_MAX = 1024,
 	ACCESS_AGENT_MAX = 256,
+	ACCESS_REFERER_MAX = 256,
 	ACCESS_SUBJECT_MAX = 128,
+	ACCESS_USER_MAX = 255, /* no user has a longer name */
+	ACCESS_REQUEST_ID_MAX = 64,
 };
 
 /* The client's protocol. */

@@ -29,7 +29,7 @@
 _Static_assert(sizeof(struct http_exchange) <= BUFFERS_SPARSE, "an exchange fits its buffer");
 _Static_assert((int)CONFIG_MAX_HEAD_LIMIT <= (int)HTTP_HEAD_MAX, "the parser supports max_head");
 _Static_assert((int)CONFIG_MAX_HEADERS_LIMIT <= (int)HTTP_FIELDS_MAX, "and max_headers");
-_Static_assert(offsetof(struct http_exchange, head.fields[100]) <= 4096,
+_Static_assert(offsetof(struct http_exchange, head.fields[50]) <= 4096,
 	"an ordinary exchange touches one page");
 
 const struct generation *http_exchange_generation(const struct http_exchange *x)

@@ -17,10 +17,12 @@
 /* Log fields, which outlive the request head. */
 struct http_log_text {
 	uint8_t host_len, method_len;
-	uint16_t path_len, agent_len;
-	uint8_t subject_len;
+	uint16_t path_len, agent_len, referer_len;
+	uint8_t subject_len, user_len, request_id_len;
 	uint8_t bytes[ACCESS_NAME_MAX + ACCESS_METHOD_MAX + ACCESS_PATH_MAX + ACCESS_AGENT_MAX +
-		      ACCESS_SUBJECT_MAX];
+		      ACCESS_REFERER_MAX + ACCESS_SUBJECT_MAX];
+	uint8_t user[ACCESS_USER_MAX]; /* set even without a log; see http_exchange_user() */
+	uint8_t request_id[ACCESS_REQUEST_ID_MAX];
 };
 
 /* The client's protocol: an HTTP/1 connection or a stream of HTTP/2 or HTTP/3. */
@@ -211,6 +213,13 @@ static inline bool http_exchange_response_done(const struct http_exchange *x)
 	if (x->phase == HTTP_PHASE_TUNNEL)
 		return x->server_ended;
 	return x->status != 0 && x->response_body.done && !x->body_filter;
+}
+
+/* Returns the whole name of the user whom basic authentication has admitted, or an empty span. It is valid until
+ * the exchange ends. */
+static inline struct span http_exchange_user(const struct http_exchange *x)
+{
+	return span_of(x->log.user, x->log.user_len);
 }
 
 /* Return the configuration that the exchange has pinned. */

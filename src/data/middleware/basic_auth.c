@@ -191,14 +191,20 @@ static enum middleware_result challenge(const struct middleware_call *call)
 	snprintf(value, sizeof(value), "Basic realm=\"%s\", charset=\"UTF-8\"", auth->realm);
 	call->x->reason = END_UNAUTHORIZED;
 	call->x->is_blameless = true;
+	call->x->log.user_len = 0; /* an earlier login of the chain may have admitted the user */
 	http_respond_text(call->x, &response, NULL);
 	return MIDDLEWARE_RESPONDED;
 }
 
-static void set_user_header(const struct middleware_call *call, struct span user)
+/* Records the user's name, and passes it to the server if the route asks for that. */
+static void admit(const struct middleware_call *call, struct span user)
 {
 	const struct config_auth *auth = &call->group->auth;
+	struct http_log_text *log = &call->x->log;
 
+	BUG_ON(user.n > sizeof(log->user));
+	memcpy(log->user, user.p, user.n);
+	log->user_len = (uint8_t)user.n;
 	if (!auth->user_header)
 		return;
 	http_edits_remove(&call->x->request_edits, span_str(auth->user_header));
@@ -233,7 +239,7 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	else
 		result = challenge(call);
 	if (result == MIDDLEWARE_CONTINUE)
-		set_user_header(call, user);
+		admit(call, user);
 	sodium_memzero(buf, sizeof(buf));
 	return result;
 }
@@ -247,7 +253,7 @@ static enum middleware_result on_resume(const struct middleware_call *call)
 	if (!login->valid)
 		return challenge(call);
 	if (http_basic_parse(authorization(call->x, call->head), buf, &user, &password))
-		set_user_header(call, user);
+		admit(call, user);
 	sodium_memzero(buf, sizeof(buf));
 	return MIDDLEWARE_CONTINUE;
 }

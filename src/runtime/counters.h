@@ -143,6 +143,8 @@ struct counters {
 	counter_t limits_unknown; /* requests that Redis could not count */
 	/* Requests that another member served, that came from one, and failed attempts to reach one. */
 	counter_t forwarded_out, forwarded_in, forward_failures;
+	/* The responses that aegislb has made itself, apart from those that a backend counts. */
+	counter_t own_classes[COUNTERS_STATUS_CLASSES], own_codes[COUNTERS_CODES];
 	uint32_t n_listeners, n_backends, max_servers;
 	struct counters_listener *listeners;
 	struct counters_backend *backends;

@@ -211,6 +211,14 @@ bool snapshot_is_served_elsewhere(
 	return serving && !(serving & own);
 }
 
+uint8_t snapshot_directory_tag(const struct snapshot_directory *d, const struct addr *a)
+{
+	for (size_t i = 0; d && i < d->n_addrs; i++)
+		if (d->addrs[i].addr.port == a->port && addr_ip_eq(&d->addrs[i].addr, a))
+			return d->addrs[i].tag;
+	return 0;
+}
+
 /* --- users --- */
 
 struct snapshot_auth *snapshot_auth_new(size_t n_files)

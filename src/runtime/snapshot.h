@@ -192,6 +192,9 @@ void snapshot_auth_drop(struct snapshot_auth *a);
 struct snapshot_directory *snapshot_directory_use(struct snapshot_directory *d);
 void snapshot_directory_drop(struct snapshot_directory *d);
 
+/* Returns the tag of the listener at this address and port, or 0. `d` may be NULL. */
+uint8_t snapshot_directory_tag(const struct snapshot_directory *d, const struct addr *a);
+
 /* Tests whether other nodes can serve a normalized host and this node's listener cannot. With NULL,
  * tests whether there may be such a host. */
 bool snapshot_is_served_elsewhere(

@@ -12,6 +12,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum {
 	HEAD_ROOM = 1024, /* bytes for a head, not counting Location */
@@ -103,6 +104,17 @@ static void put_head(struct wire_writer *w, struct http_exchange *x, const struc
 	wire_put_text(w, "\r\n");
 }
 
+/* A backend counts the responses to its own requests, and a balancer's health check is no visitor. */
+static void count_response(const struct http_exchange *x)
+{
+	struct counters *c = x->conn->loop->counters;
+
+	if (assignment_has_backend(&x->assigned) || x->conn->is_check)
+		return;
+	counter_add(&c->own_classes[MIN(x->status / 100, COUNTERS_STATUS_CLASSES) - 1], 1);
+	counters_count_code(c->own_codes, x->status);
+}
+
 /* Writes a local response to x->out. The body is copied unless it outlives the exchange. */
 static bool write_response(struct http_exchange *x, const struct http_local_response *a,
 	const struct http_edits *edits)
@@ -127,6 +139,7 @@ static bool write_response(struct http_exchange *x, const struct http_local_resp
 	if (with_body && a->borrows_body)
 		x->rest = a->body;
 	x->status = (uint16_t)a->status;
+	count_response(x);
 	return true;
 }
 

@@ -153,14 +153,6 @@ static enum tier tier_of(
 	return is_kept(s) ? TIER_KEPT : TIER_NONE;
 }
 
-static uint8_t tag_of(const struct snapshot_directory *d, const struct addr *a)
-{
-	for (size_t i = 0; d && i < d->n_addrs; i++)
-		if (d->addrs[i].addr.port == a->port && addr_ip_eq(&d->addrs[i].addr, a))
-			return d->addrs[i].tag;
-	return 0;
-}
-
 /* Appends the servers of one tier to vb->servers, and describes them at the same index of `targets`. */
 static void add_tier(struct snapshot_backend *vb, const struct backend *b,
 	const struct snapshot_directory *directory, enum tier tier, struct balance_target *targets,
@@ -176,7 +168,8 @@ static void add_tier(struct snapshot_backend *vb, const struct backend *b,
 		if (tier_of(b, s, choice) != tier)
 			continue;
 		vb->servers[n] = server_entry(b, s, vb->servers[n].alias_hashes);
-		vb->servers[n].tag = b->conf->route_by_host ? tag_of(directory, &s->addr) : 0;
+		vb->servers[n].tag =
+			b->conf->route_by_host ? snapshot_directory_tag(directory, &s->addr) : 0;
 		if (tier == TIER_CHOSEN || (tier == TIER_BACKUP && vb->servers[n].tag))
 			vb->tags |= UINT64_C(1) << vb->servers[n].tag;
 		targets[n] = (struct balance_target){

@@ -12,6 +12,7 @@ struct recent {
 	const struct sampler_deps *deps;
 	struct recent_counts (*backends)[MARKS]; /* by slot */
 	struct recent_counts (*servers)[MARKS];	 /* by id */
+	struct recent_counts own[MARKS];
 	unsigned oldest;
 	struct mono due;
 };
@@ -87,6 +88,21 @@ static struct recent_counts read_server(const struct workers *workers, uint32_t 
 	return c;
 }
 
+static struct recent_counts read_own(const struct workers *workers)
+{
+	struct recent_counts c = {0};
+
+	for (size_t i = 0; i < workers->count; i++) {
+		add_all(c.classes, workers->handles[i].counters->own_classes,
+			COUNTERS_STATUS_CLASSES);
+		add_all(c.codes, workers->handles[i].counters->own_codes, COUNTERS_CODES);
+	}
+	for (unsigned i = 0; i < COUNTERS_STATUS_CLASSES; i++)
+		c.finished += c.classes[i];
+	c.failed = c.classes[COUNTERS_STATUS_CLASSES - 1];
+	return c;
+}
+
 /* Skips the write for an idle entry, so that its memory is never touched. */
 static void mark(struct recent_counts *to, unsigned n, const struct recent_counts *now)
 {
@@ -97,8 +113,9 @@ static void mark(struct recent_counts *to, unsigned n, const struct recent_count
 
 static void mark_all(struct recent *r, unsigned first, unsigned n)
 {
-	struct recent_counts now;
+	struct recent_counts now = read_own(r->deps->workers);
 
+	mark(&r->own[first], n, &now);
 	for (uint32_t slot = 0; slot < r->deps->process->generation->n_backends; slot++) {
 		now = read_backend(r->deps->workers, slot);
 		mark(&r->backends[slot][first], n, &now);
@@ -164,6 +181,12 @@ void recent_server(const struct recent *r, const struct server *s, struct recent
 {
 	*ret = read_server(r->deps->workers, s->id);
 	subtract(ret, &r->servers[s->id][r->oldest]);
+}
+
+void recent_own(const struct recent *r, struct recent_counts *ret)
+{
+	*ret = read_own(r->deps->workers);
+	subtract(ret, &r->own[r->oldest]);
 }
 
 uint64_t recent_samples(const uint64_t buckets[COUNTERS_BUCKETS])

@@ -34,6 +34,9 @@ void recent_reset_server(struct recent *r, uint32_t id);
 void recent_backend(const struct recent *r, const struct backend *b, struct recent_counts *ret);
 void recent_server(const struct recent *r, const struct server *s, struct recent_counts *ret);
 
+/* Counts the responses that aegislb has made without a backend, such as redirects. */
+void recent_own(const struct recent *r, struct recent_counts *ret);
+
 uint64_t recent_samples(const uint64_t buckets[COUNTERS_BUCKETS]);
 
 /* Estimates a percentile by linear interpolation, as Prometheus does. Returns 0 without samples. */

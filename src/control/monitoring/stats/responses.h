@@ -1,4 +1,5 @@
-/* `show responses`: recent status codes, failures and latency of each backend and server. */
+/* `show responses`: recent status codes, failures and latency of each backend and server. A last row
+ * has the responses that aegislb has made itself, if there are any. */
 #ifndef CONTROL_MONITORING_STATS_RESPONSES_H
 #define CONTROL_MONITORING_STATS_RESPONSES_H
 

@@ -130,17 +130,24 @@ function routes(data) {
 // --- status codes ---
 
 const responseName = row => row.server === null ? row.backend : `${row.backend}/${row.server}`;
-const classColumn = name => number(name, row => count(row.classes[name]));
+const classColumn = name => number(name, row => row.has_codes ? count(row.classes[name]) : "–");
 const percentile = name => number(name, row => row.first_byte_ms ? milliseconds(row.first_byte_ms[name]) : "–");
+const OWN_RESPONSES = "(aegislb)";
+
+function statusCodes(row) {
+    if (row.has_codes)
+        return joined(...Object.entries(row.codes).map(([code, n]) => `${code}:\u00a0${count(n)}`));
+    return row.codes_on.length > 0 ? `see ${row.codes_on.join(", ")}` : "none seen by this node";
+}
 
 function responseTable(title, label, rows) {
     return table({title, note: "last 5 minutes; p50 to p99 are the time to first byte", key: responseName, empty: "None.",
         rows: rows.sort((a, b) => b.failed - a.failed || b.finished - a.finished), columns: [
-            nameColumn(label, responseName),
+            nameColumn(label, responseName, row => row.backend === OWN_RESPONSES && "responses without a backend"),
             {label: "Failed", class: "state", pill: row => [`${count(row.failed)} of ${count(row.finished)} failed`, failureTone(row)],
                 small: row => row.abandoned > 0 && `${count(row.abandoned)} abandoned`},
             ...["2xx", "3xx", "4xx", "5xx"].map(classColumn), ...["p50", "p95", "p99"].map(percentile),
-            {label: "Codes", class: "wide", text: row => joined(...Object.entries(row.codes).map(([code, n]) => `${code}:\u00a0${count(n)}`))},
+            {label: "Codes", class: "wide", text: statusCodes},
         ]});
 }
 

@@ -27,6 +27,11 @@ bool cluster_allow_rejoin(struct cluster *cl);
 /* Tests whether a node was removed by `leave`, `forget` or a rename, and has not returned. */
 bool cluster_is_removed(const struct cluster *cl, uint64_t id);
 
+/* Tests whether a report of the whole cluster that covers the last `window_s` seconds must name this member as
+ * missing, because it is down. A removed member never counts, and a stopped one only if it ran in that time. A dead
+ * one always does, because it may still be serving behind a partition. */
+bool cluster_is_absent(const struct cluster *cl, const struct cluster_member *m, unsigned window_s);
+
 /* Tests whether a removed node had this cluster address. */
 bool cluster_is_removed_address(const struct cluster *cl, const struct addr *addr);
 

@@ -1,6 +1,7 @@
 /* Removed nodes. An item records each removal, so that it also reaches the nodes that are off. */
 #include "base/wire.h"
 #include "control/cluster/internal.h"
+#include "log/log.h"
 
 enum {
 	VERSION = 1,
@@ -65,6 +66,14 @@ bool cluster_is_removed(const struct cluster *cl, uint64_t id)
 
 	return find(cl, id, &r) &&
 	       (!gossip_find(cl->gossip, id, &m) || (m.state >= GOSSIP_DEAD && m.epoch <= r.epoch));
+}
+
+bool cluster_is_absent(const struct cluster *cl, const struct cluster_member *m, unsigned window_s)
+{
+	if (m->self || cluster_is_live(m) || cluster_is_removed(cl, m->id))
+		return false;
+	return m->state == CLUSTER_DEAD ||
+	       log_wall_us() < m->since_wall_us + window_s * UINT64_C(1000000);
 }
 
 bool cluster_is_removed_address(const struct cluster *cl, const struct addr *addr)

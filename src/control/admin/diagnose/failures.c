@@ -453,7 +453,7 @@ void diagnose_failures(struct command *cmd, struct diagnosis *d)
 {
 	struct report r = {.cmd = cmd, .d = d};
 	char address[ADDR_TEXT_MAX];
-	const char *name;
+	const char *name, *why;
 
 	r.items = failures_list(d->failures, d->normal, true, &r.n_items);
 	for (size_t i = 0; i < r.n_items; i++)
@@ -479,8 +479,7 @@ void diagnose_failures(struct command *cmd, struct diagnosis *d)
 	judge_hostless(&r, false);
 	judge_failures(&r, true);
 	judge_hostless(&r, true);
-	for (size_t i = 0; (name = failures_missing(d->failures, i)); i++)
-		textbuf_fmt(remark(d), "the failures of %s are unknown: it did not reply in time\n",
-			name);
+	for (size_t i = 0; (name = failures_missing(d->failures, i, &why)); i++)
+		textbuf_fmt(remark(d), "the failures of %s are unknown: it %s\n", name, why);
 	free(r.items);
 }

@@ -1,6 +1,6 @@
 #include "control/monitoring/failures/failures.h"
 
-#include "control/cluster/cluster.h"
+#include "control/cluster/identity.h"
 #include "control/core/file_poller.h"
 #include "control/core/timer.h"
 #include "control/monitoring/failures/advice.h"
@@ -471,13 +471,21 @@ const struct failure_table *failures_table(const struct failures *f)
 	return &f->table;
 }
 
-const char *failures_missing(const struct failures *f, size_t index)
+const char *failures_missing(const struct failures *f, size_t index, const char **ret_why)
 {
-	for (size_t i = 0; i < f->n_peers; i++) {
-		const struct cluster_member *m = cluster_find(f->deps.cluster, f->peers[i].id);
+	struct cluster *cl = f->deps.cluster;
 
-		if (f->peers[i].is_missing && cluster_is_live(m) && index-- == 0)
+	for (size_t i = 1; i < cluster_members(cl); i++) {
+		const struct cluster_member *m = cluster_member_at(cl, i);
+		const struct peer *p = find_peer(f, m->id);
+		bool is_silent = p && p->is_missing && cluster_is_live(m);
+
+		if ((is_silent || cluster_is_absent(cl, m, FAILURE_KEPT_S)) && index-- == 0) {
+			*ret_why = is_silent		      ? "did not reply in time"
+				   : m->state == CLUSTER_DEAD ? "is dead"
+							      : "has stopped";
 			return m->name;
+		}
 	}
 	return NULL;
 }

@@ -74,8 +74,9 @@ struct failure_item *failures_list(
 /* Returns this node's own failures. */
 const struct failure_table *failures_table(const struct failures *f);
 
-/* Returns the name of the i-th live member that did not reply to the last query, or NULL. */
-const char *failures_missing(const struct failures *f, size_t i);
+/* Returns the name of the i-th member that is down or did not reply to the last query, or NULL. *ret_why
+ * continues a sentence about it, such as "is dead". */
+const char *failures_missing(const struct failures *f, size_t i, const char **ret_why);
 
 /* output.c: formats failures_list(). Out of memory, they return NULL or set out->failed. */
 json_t *failures_json(const struct failures *f, const char *host);

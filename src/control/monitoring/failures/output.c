@@ -73,11 +73,11 @@ json_t *failures_json(const struct failures *f, const char *host)
 	struct failure_item *items = failures_list(f, host, false, &n);
 	json_t *list = items ? json_array() : NULL, *missing = json_array();
 	const struct failure_item *item;
-	const char *name;
+	const char *name, *why;
 
 	while (list && json_array_size(list) < SHOWN_MAX && (item = next_item(items, n, &at)))
 		json_array_append_new(list, item_json(item));
-	for (size_t i = 0; (name = failures_missing(f, i)); i++)
+	for (size_t i = 0; (name = failures_missing(f, i, &why)); i++)
 		json_array_append_new(missing, json_escaped(name));
 	free(items);
 	return json_pack("{s:i,s:o,s:o,s:I}", "window_s", FAILURE_RECENT_S, "missing", missing,
@@ -126,7 +126,7 @@ void failures_text(const struct failures *f, const char *host, struct textbuf *o
 	size_t n, at = 0;
 	struct failure_item *items = failures_list(f, host, false, &n);
 	const struct failure_item *item;
-	const char *name;
+	const char *name, *why;
 
 	out->failed |= !items;
 	for (size_t shown = 0; shown < SHOWN_MAX && (item = next_item(items, n, &at)); shown++)
@@ -136,7 +136,7 @@ void failures_text(const struct failures *f, const char *host, struct textbuf *o
 			host ? "; `diagnose` also checks the host's route and certificate" : "");
 	if (n > SHOWN_MAX)
 		textbuf_fmt(out, "and %zu more: name a host to see its failures\n", n - SHOWN_MAX);
-	for (size_t i = 0; (name = failures_missing(f, i)); i++)
-		textbuf_fmt(out, "%s did not reply in time, so its failures are missing\n", name);
+	for (size_t i = 0; (name = failures_missing(f, i, &why)); i++)
+		textbuf_fmt(out, "%s %s, so its failures are missing\n", name, why);
 	free(items);
 }

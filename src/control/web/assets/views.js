@@ -31,11 +31,11 @@ function failureTable(title, note, rows, first) {
 
 function failureView({failures: {failures: rows, missing, omitted}}) {
     const byClient = row => row.blame === "client" || row.cause === "maintenance";
+    const gap = missing.length > 0 && `no reply from ${missing.join(", ")}`;
     return [
-        failureTable("Failures", joined("last hour, all nodes", missing.length > 0 && `no reply from ${missing.join(", ")}`),
-            rows.filter(row => !byClient(row))),
+        failureTable("Failures", gap ? joined("last hour", gap) : "last hour, all nodes", rows.filter(row => !byClient(row))),
         failureTable("Refused requests",
-            joined("bad requests, access rules, limits and maintenance", omitted > 0 && `${count(omitted)} more omitted`),
+            joined("bad requests, access rules, limits and maintenance", gap, omitted > 0 && `${count(omitted)} more omitted`),
             rows.filter(byClient), 10),
     ];
 }

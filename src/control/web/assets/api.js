@@ -40,7 +40,10 @@ const sources = {
 
 // The latest value of each source.
 export const data = {};
-const loadedAt = new Map();
+const loadedAt = new Map(), receivedAt = new Map();
+
+// Returns the time of the oldest of these sources, which must have been loaded.
+export const timeOfData = names => Math.min(...names.map(name => receivedAt.get(name)));
 
 export const expire = () => loadedAt.clear();
 
@@ -66,6 +69,7 @@ export async function load(name) {
         throw new Error(`status ${response.status} for ${url}`);
     data[name] = parse(await response.text());
     loadedAt.set(name, performance.now());
+    receivedAt.set(name, Date.now());
     if ((name === "stat" || name === "responses") && data.stat && data.responses)
         joinOutliers(data);
     if ((name === "stat" || name === "problems") && data.stat && data.problems)

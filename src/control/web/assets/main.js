@@ -1,10 +1,10 @@
 // Follows the URL fragment ("#VIEW?q=SEARCH"), and refreshes the data that the current view needs.
 
 import {showAccount, startActions} from "./actions.js";
-import {data, expire, load} from "./api.js";
+import {data, expire, load, timeOfData} from "./api.js";
 import {setPointer} from "./charts.js";
 import {byId, html, setText, update, viewUrl} from "./dom.js";
-import {clock, duration, joined} from "./format.js";
+import {age, clock, duration, joined} from "./format.js";
 import {collapseProblems, showFailure, showProblems, toggleProblems} from "./problems.js";
 import {setSearch, showMore} from "./table.js";
 import {drawLinks} from "./topology.js";
@@ -12,7 +12,7 @@ import {views} from "./views.js";
 
 const PERIOD_MS = 2000;
 const ALWAYS = ["info", "problems", "failures", "actions", "routes", "cluster", "services"];
-let current, timer, lastRefresh = 0, respondedAt = null, failure = null;
+let current, timer, lastRefresh = 0, lastFinished = 0, failure = null;
 
 function renderHeader() {
     const {info} = data;
@@ -26,29 +26,32 @@ function renderHeader() {
 
 function render() {
     const view = views.get(current), has = names => names.every(name => name in data);
+    const isLoaded = has([...ALWAYS, ...view.needs]), time = isLoaded && timeOfData(["info", ...view.needs]);
     document.body.classList.toggle("stale", failure !== null);
     if (failure) {
-        showFailure(`${respondedAt ? `The data below is from ${clock(respondedAt)}. ` : ""}Retrying (${failure.message}).`);
+        showFailure(`${time ? `The data below is from ${clock(time)}, ${age(time)} ago. ` : ""}Retrying (${failure.message}).`);
         document.title = "No response · aegislb";
     } else if (has(ALWAYS)) {
         renderHeader();
     }
-    update(byId("view"), has([...ALWAYS, ...view.needs]) ? view.render(data) : [html("p", {class: "muted"}, "Loading…")]);
+    update(byId("view"), isLoaded ? view.render(data) : [html("p", {class: "muted"}, failure ? "This tab has no data yet." : "Loading…")]);
     if (byId("topology"))
         drawLinks(byId("topology"));
 }
 
 // A tab in the background loads only what its title shows. Only the latest call schedules the next.
+// An earlier call still reports its result, or a user who keeps switching tabs would never see a timeout.
 async function refresh() {
     const id = ++lastRefresh;
-    const names = document.hidden ? ALWAYS : [...ALWAYS, ...views.get(current).needs];
+    const names = document.hidden ? ALWAYS : [...new Set([...ALWAYS, ...views.get(current).needs])];
     clearTimeout(timer);
     const error = await Promise.all(names.map(load)).then(() => null, reason => reason);
-    if (id !== lastRefresh)
+    if (id < lastFinished)
         return;
+    lastFinished = id;
     failure = error;
-    respondedAt = error ? respondedAt : Date.now();
-    timer = setTimeout(refresh, PERIOD_MS);
+    if (id === lastRefresh)
+        timer = setTimeout(refresh, PERIOD_MS);
     render();
 }
 

@@ -208,9 +208,9 @@ const events = data => [table({title: "Events", note: "newest first", rows: data
 // `search` is the placeholder of the search field.
 export const views = new Map([
     ["overview", overviewView],
-    ["failures", {label: "Failures", needs: [], render: failureView, search: "Search by host, node or cause"}],
+    ["failures", {label: "Failures", needs: ["failures"], render: failureView, search: "Search by host, node or cause"}],
     ["servers", {label: "Servers", needs: ["stat", "responses"], render: servers, search: "Search by name, address or state"}],
-    ["routes", {label: "Routes", needs: ["stat", "responses"], render: routes, search: "Search by host, middleware or source"}],
+    ["routes", {label: "Routes", needs: ["routes", "stat", "responses"], render: routes, search: "Search by host, middleware or source"}],
     ["responses", {label: "Status codes", needs: ["responses"], render: responses, search: "Search by backend, server or code"}],
     ["certificates", certificatesView],
     ["traffic", {label: "Traffic", needs: ["traffic"], render: traffic, search: "Search by service"}],

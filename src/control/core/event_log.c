@@ -36,10 +36,32 @@ void event_log_add(struct event_log *e, const char *fmt, ...)
 		e->count++;
 	else
 		e->first = (e->first + 1) % e->capacity;
+	r->is_routine = false;
 	r->wall_us = log_wall_us();
 	va_start(ap, fmt);
 	vsnprintf(r->text, sizeof(r->text), fmt, ap);
 	va_end(ap);
+}
+
+static struct event_record *record_at(struct event_log *e, size_t i)
+{
+	return &e->records[(e->first + i) % e->capacity];
+}
+
+void event_log_add_routine(struct event_log *e, const char *text)
+{
+	size_t n = 0, oldest = 0;
+
+	for (size_t i = 0; i < e->count; i++)
+		if (record_at(e, i)->is_routine && n++ == 0)
+			oldest = i;
+	if (n > 0 && n >= e->capacity / 8) {
+		e->count--;
+		for (size_t i = oldest; i < e->count; i++)
+			*record_at(e, i) = *record_at(e, i + 1);
+	}
+	event_log_add(e, "%s", text);
+	record_at(e, e->count - 1)->is_routine = true;
 }
 
 size_t event_log_count(const struct event_log *e)

@@ -187,7 +187,7 @@ static void page_events(const struct subsystems *deps, struct web_response *a)
 
 static void page_bans(const struct subsystems *deps, struct web_response *a)
 {
-	respond_json(a, bans_json(deps->bans));
+	respond_json(a, bans_json(deps->bans, NULL));
 }
 
 static void page_problems(const struct subsystems *deps, struct web_response *a)

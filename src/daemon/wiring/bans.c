@@ -4,7 +4,7 @@
 #include "control/security/bans/auto_bans.h"
 #include "daemon/wiring/subsystem.h"
 
-SUBSYSTEM_OPEN(bans, s->base, s->workers, s->servers, s->cluster);
+SUBSYSTEM_OPEN(bans, s->base, s->event_log, s->workers, s->servers, s->cluster);
 SUBSYSTEM_FREE(bans);
 const struct subsystem bans_subsystem = {
 	.open = open_bans, .commands = bans_commands, .free = free_bans};

@@ -191,12 +191,21 @@ static void write_ban(struct command *cmd, const struct ban *ban, struct mono no
 static void run_show(struct command *cmd)
 {
 	const struct bans *b = cmd->deps->bans;
+	struct addr_prefix given, *p = cmd->n_args > 2 ? &given : NULL;
 	struct mono now = mono_now();
+	size_t shown = 0;
 
+	if (p && !read_prefix(cmd, cmd->args[2], p))
+		return;
 	if (cmd->json)
-		return command_json(cmd, bans_json(cmd->deps->bans));
+		return command_json(cmd, bans_json(b, p));
 	for (size_t i = 0; i < bans_count(b); i++)
-		write_ban(cmd, bans_at(b, i), now);
+		if (ban_matches(bans_at(b, i), p)) {
+			write_ban(cmd, bans_at(b, i), now);
+			shown++;
+		}
+	if (p && shown == 0)
+		textbuf_fmt(cmd->out, "%s is not banned\n", cmd->args[2]);
 }
 
 const struct command_def bans_commands[] = {
@@ -219,8 +228,11 @@ const struct command_def bans_commands[] = {
 		.flags = COMMAND_CHANGES,
 		.help = "add several bans; used by `aegisctl bans import`"},
 	{.name = "show bans",
+		.usage = " [<addr>[/<len>]]",
 		.run = run_show,
 		.flags = COMMAND_JSON,
-		.help = "list bans with their remaining time and reason"},
+		.help = "list bans with their remaining time and reason",
+		.max_args = 1,
+		.expects = "Expects 'show bans [ADDRESS[/LENGTH]] [json]'."},
 	{0},
 };

@@ -4,11 +4,13 @@
 #include "base/search.h"
 #include "control/backends/servers/servers.h"
 #include "control/cluster/cluster.h"
+#include "control/core/event_log.h"
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
 #include "log/log.h"
 #include "runtime/snapshot.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -140,6 +142,18 @@ static void put(struct bans *b, const struct ban *ban)
 			cluster_member_name(b->deps.cluster, ban->origin), ban->value.reason);
 }
 
+/* This node's own command is in the log already. */
+static void report_unban(struct bans *b, const char *key, uint64_t node)
+{
+	char text[sizeof(((struct event_record *)0)->text)];
+
+	snprintf(text, sizeof(text), "%s is unbanned by node %s", key,
+		cluster_member_name(b->deps.cluster, node));
+	event_log_add_routine(b->deps.event_log, text);
+	if (node != cluster_self(b->deps.cluster))
+		log_notice("bans", "%s", text);
+}
+
 /* An expired ban keeps its timestamp; an unban has a newer one. An evicted tombstone has none. */
 static void remove_ban(struct bans *b, struct ban *ban, const struct item *item)
 {
@@ -149,9 +163,8 @@ static void remove_ban(struct bans *b, struct ban *ban, const struct item *item)
 	ban_key_format(&ban->prefix, key);
 	if (item->node == 0 || (item->stamp == ban->stamp && item->node == ban->origin))
 		log_notice("bans", "%s is unbanned: the ban expired", key);
-	else if (item->node != cluster_self(b->deps.cluster))
-		log_notice("bans", "%s is unbanned by node %s", key,
-			cluster_member_name(b->deps.cluster, item->node));
+	else
+		report_unban(b, key, item->node);
 	b->n_automatic -= ban->is_automatic;
 	publish_soon(b, ban);
 	memmove(ban, ban + 1, (--b->n - at) * sizeof(*ban));
@@ -380,13 +393,19 @@ static json_t *ban_json(const struct bans *b, const struct ban *ban, struct mono
 		ban->value.reason);
 }
 
-json_t *bans_json(const struct bans *b)
+bool ban_matches(const struct ban *ban, const struct addr_prefix *p)
+{
+	return !p || addr_in_prefix(&p->addr, &ban->prefix) || addr_in_prefix(&ban->prefix.addr, p);
+}
+
+json_t *bans_json(const struct bans *b, const struct addr_prefix *p)
 {
 	json_t *array = json_array();
 	struct mono now = mono_now();
 
 	for (size_t i = 0; array && i < bans_count(b); i++)
-		if (json_array_append_new(array, ban_json(b, bans_at(b, i), now)) < 0) {
+		if (ban_matches(bans_at(b, i), p) &&
+			json_array_append_new(array, ban_json(b, bans_at(b, i), now)) < 0) {
 			json_decref(array);
 			array = NULL;
 		}

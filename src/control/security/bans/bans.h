@@ -12,6 +12,7 @@ struct bans;
 
 struct bans_deps {
 	struct event_base *base;
+	struct event_log *event_log;
 	struct workers *workers;
 	struct servers *servers;
 	struct cluster *cluster;
@@ -58,7 +59,10 @@ const struct ban *bans_at(const struct bans *b, size_t i);
 
 uint64_t ban_remaining_s(const struct ban *ban, struct mono now);
 
-/* Returns `show bans json` as a new reference, or NULL if out of memory. */
-json_t *bans_json(const struct bans *b);
+/* Tests whether a ban covers some address of `p`. Every ban matches NULL. */
+bool ban_matches(const struct ban *ban, const struct addr_prefix *p);
+
+/* Returns `show bans json` for the bans that match `p` as a new reference, or NULL if out of memory. */
+json_t *bans_json(const struct bans *b, const struct addr_prefix *p);
 
 #endif

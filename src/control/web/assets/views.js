@@ -8,6 +8,7 @@ import {card, html, message, viewUrl} from "./dom.js";
 import {age, bytes, clock, count, duration, joined, milliseconds, plural} from "./format.js";
 import {failureSubject, includesHost, isFault, outcome, remedy} from "./hosts.js";
 import {pathOf, writtenName, writtenText} from "./names.js";
+import {networksOverlap} from "./networks.js";
 import {overviewView} from "./overview.js";
 import {shortTarget, siteBackends} from "./sites.js";
 import {backendState, failureTone, protocolOf, serverLabel, serviceTone, toneOf, worstFirst} from "./status.js";
@@ -185,6 +186,7 @@ function traffic({traffic: all, cluster}) {
 
 const bans = data => [
     table({title: "Bans", note: "newest first", key: ban => ban.address, empty: "No address is banned.",
+        matches: (ban, word) => networksOverlap(word, ban.address),
         rows: [...data.bans].sort((a, b) => a.since < b.since ? 1 : a.since > b.since ? -1 : 0), columns: [
             {label: "Source", class: "name wide", text: ban => ban.address},
             {label: "Time left", text: ban => ban.left_s === null ? "until unban" : duration(ban.left_s)},

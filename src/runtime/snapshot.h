@@ -122,6 +122,7 @@ struct snapshot_tls {
 /* The contents of the basic auth user files. */
 struct snapshot_auth {
 	unsigned users;
+	_Atomic uint64_t checked_us; /* monotonic time at which the files were last looked at */
 	size_t n;
 	struct users *all[];
 };

@@ -5,6 +5,7 @@
 #include "data/http/respond.h"
 #include "data/io/loop.h"
 #include "data/middleware/auto_ban.h"
+#include "data/middleware/login_watch.h"
 #include "http/basic.h"
 #include "http/bytes.h"
 #include "runtime/passwords/verify.h"
@@ -12,8 +13,6 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-extern const struct middleware_hooks auth_hooks;
 
 struct basic_auth {
 	struct middleware_deps deps;
@@ -41,6 +40,7 @@ struct login {
 	struct list node; /* in an attempt's `logins` while the request is suspended */
 	struct http_exchange *x;
 	bool valid;
+	struct login_watch watch;
 };
 
 /* --- attempts --- */
@@ -77,15 +77,6 @@ static void end_attempt(struct basic_auth *m, struct attempt *t)
 }
 
 /* --- requests --- */
-
-/* Returns the file's latest users, or those loaded with the configuration. */
-static const struct users *users_of(struct http_exchange *x, const struct config_auth *auth)
-{
-	const struct users *now =
-		auth->file ? snapshot_users(loop_snapshot(x->conn->loop), auth->file) : NULL;
-
-	return now ? now : auth->users;
-}
 
 static struct span authorization(const struct http_exchange *x, struct span bytes)
 {
@@ -165,7 +156,7 @@ static enum middleware_result verify(const struct middleware_call *call,
 static enum middleware_result check(
 	const struct middleware_call *call, struct span user, struct span password)
 {
-	const struct users *users = users_of(call->x, &call->group->auth);
+	const struct users *users = login_users(call->x->conn->loop, &call->group->auth);
 	struct credentials c = {
 		.user = user, .password = password, .hash = users_hash(users, user)};
 	struct basic_auth *m = call->shared;
@@ -196,15 +187,17 @@ static enum middleware_result challenge(const struct middleware_call *call)
 	return MIDDLEWARE_RESPONDED;
 }
 
-/* Records the user's name, and passes it to the server if the route asks for that. */
+/* Records and watches the user's name, and passes it to the server if the route asks for that. */
 static void admit(const struct middleware_call *call, struct span user)
 {
 	const struct config_auth *auth = &call->group->auth;
 	struct http_log_text *log = &call->x->log;
+	struct login *login = call->state;
 
 	BUG_ON(user.n > sizeof(log->user));
 	memcpy(log->user, user.p, user.n);
 	log->user_len = (uint8_t)user.n;
+	login_watch_start(&login->watch, call->x, auth);
 	if (!auth->user_header)
 		return;
 	http_edits_remove(&call->x->request_edits, span_str(auth->user_header));
@@ -263,6 +256,13 @@ static void on_cancel(const struct middleware_call *call)
 	struct login *login = call->state;
 
 	list_del(&login->node);
+}
+
+static void on_end(const struct middleware_call *call)
+{
+	struct login *login = call->state;
+
+	login_watch_stop(&login->watch);
 }
 
 /* --- results of the verifier --- */
@@ -342,6 +342,7 @@ const struct middleware_hooks auth_hooks = {
 	.on_request = on_request,
 	.on_resume = on_resume,
 	.on_cancel = on_cancel,
+	.on_end = on_end,
 	.worker_new = worker_new,
 	.worker_free = worker_free,
 	.worker_command = worker_command,

@@ -30,7 +30,8 @@ struct user_files {
 	char why_outdated[USERS_WHY_MAX];
 
 	struct thread_job scan;
-	struct snapshot_auth *scanned;	/* `served` when the scan began */
+	struct snapshot_auth *scanned; /* `served` when the scan began */
+	struct mono scanned_at;
 	struct users_reading *readings; /* by index in `scanned` */
 };
 
@@ -126,6 +127,7 @@ static bool refresh(struct user_files *f)
 			next->all[next->n++] = users_use(latest(f, &m->auth));
 	if (f->outdated && find(next, users_path(f->outdated)) != f->outdated)
 		f->outdated = NULL;
+	next->checked_us = mono_now().us;
 	serve(f, next);
 	return true;
 }
@@ -135,8 +137,9 @@ static bool refresh(struct user_files *f)
 /* Runs on a background thread. */
 static void scan_files(void *arg)
 {
-	const struct user_files *f = arg;
+	struct user_files *f = arg;
 
+	f->scanned_at = mono_now();
 	for (size_t i = 0; i < f->scanned->n; i++) {
 		struct users_reading *r = &f->readings[i];
 
@@ -183,6 +186,7 @@ static void on_scanned(void *arg)
 			next->all[next->n++] =
 				users_use(renew(f, f->served->all[i], &f->readings[i]));
 		serve(f, next);
+		f->served->checked_us = f->scanned_at.us;
 	}
 	free_scan(f);
 }

@@ -51,6 +51,17 @@ void textbuf_terminated(struct textbuf *e, struct span s)
 		e->buf[e->len] = '\0';
 }
 
+void textbuf_size(struct textbuf *e, uint64_t bytes)
+{
+	static const char *const units[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
+	double n = (double)bytes;
+	unsigned unit = 0;
+
+	for (; n >= 999.95 && unit < 6; unit++)
+		n /= 1000;
+	textbuf_fmt(e, " %7.*f %-2s", unit > 0, n, units[unit]);
+}
+
 void textbuf_u64(struct textbuf *e, uint64_t v)
 {
 	if (textbuf_reserve(e, TEXTBUF_U64_MAX))

@@ -55,6 +55,7 @@ static inline void textbuf_str(struct textbuf *e, const char *s)
 void textbuf_terminated(struct textbuf *e, struct span s);
 
 void textbuf_u64(struct textbuf *e, uint64_t v);
+void textbuf_size(struct textbuf *e, uint64_t bytes); /* a column of 11 characters: "     1.2 kB" */
 void textbuf_fmt(struct textbuf *e, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void textbuf_vfmt(struct textbuf *e, const char *fmt, va_list ap)
 	__attribute__((format(printf, 2, 0)));

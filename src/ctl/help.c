@@ -28,6 +28,7 @@ static const struct entry {
 	{MAIN, "diagnose NAME[/PATH]", "find out why a host fails, and suggest fixes", "a.example"},
 	{MAIN, "diagnose --check [NAME]", "list problems; exit 2 on a fault", "--check"},
 	{MAIN, "show failures [HOST]", "list recent failed requests and their causes", "--json"},
+	{MAIN, "show top [HOST]", "list busy clients, and slow or failing paths", "a.example"},
 	{MAIN, "explain NAME[/PATH]", "show how a request is routed", "'a.example/ method=POST'"},
 	{MORE, "show routes", "list the routes, and who may enter each host", "--json"},
 	{MORE, "show trace FILTER [for TIME]", "follow a client, host or backend", "web for 5m"},

@@ -31,6 +31,15 @@ const char *explain_name_in(const char *url)
 	return u.is_http || u.is_https ? u.after_scheme : url;
 }
 
+bool explain_host_in(const char *url, char *ret)
+{
+	const char *why, *word = explain_name_in(url);
+	char ascii[IDNA_SIZE];
+
+	return idna_to_ascii(span_of(word, strcspn(word, "/")), ascii, &why) == IDNA_OK &&
+	       hostname_normalize(span_str(ascii), ret) > 0;
+}
+
 static void normalize_name(struct query *q)
 {
 	struct span name = q->sample.name;

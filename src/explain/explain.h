@@ -24,4 +24,7 @@ void explain_middleware(const struct config *c, const struct config_listener *l,
 /* Skips a leading "https://" or "http://". */
 const char *explain_name_in(const char *url);
 
+/* Writes the normalized host of a name or a URL, or returns false. `ret` has HOSTNAME_SIZE bytes. */
+bool explain_host_in(const char *url, char *ret);
+
 #endif

@@ -4,6 +4,7 @@
 #ifndef RUNTIME_MESSAGE_H
 #define RUNTIME_MESSAGE_H
 
+#include "base/hostname.h"
 #include "base/mono.h"
 #include "mailbox/mailbox.h"
 #include "net/addr.h"
@@ -33,6 +34,7 @@ enum worker_command_kind {
 	WORKER_MIRROR_RELEASE,
 	WORKER_LIST_SESSIONS, /* reply with at most `max` sessions */
 	WORKER_LIST_ERRORS,   /* send pending failures and samples, then list the recent refusals */
+	WORKER_LIST_TOP,      /* reply with `max` rows of each list of `show top`, for `host` */
 	/* Accept the backlog, release the listeners and drain. If `good` is set, idle clients may
 	 * send one more request, until the command is sent again with `good` unset. */
 	WORKER_STOP_ACCEPTING,
@@ -58,6 +60,7 @@ struct worker_command {
 	uint64_t session;
 	uint64_t tag;
 	bool good;
+	char host[HOSTNAME_SIZE];	 /* "": all */
 	struct mirror_session *sessions; /* allocated in one block with the command */
 };
 
@@ -106,6 +109,7 @@ enum worker_event_kind {
 	WORKER_EVENT_SYMPTOM,	    /* items.symptom is about `server` */
 	WORKER_EVENT_SESSIONS,	    /* sessions[n] in `items` */
 	WORKER_EVENT_ERRORS,	    /* errors[n] in `items` */
+	WORKER_EVENT_TOP,	    /* the `n` bytes of an encoded top/report.h in `items` */
 	WORKER_EVENT_AUTH_FAILED,   /* errors[0].name is the user; n is 0 if out of memory */
 	WORKER_EVENT_LIMIT_USAGE,   /* passed[n] in `items` */
 	WORKER_EVENT_OFFENSES,	    /* offenses[n] in `items` */

@@ -42,6 +42,7 @@
 	ROW(CLUSTER_MESSAGE_TRAFFIC, 40)	/* monitoring/traffic/format.h */                  \
 	ROW(CLUSTER_MESSAGE_OFFENSES, 56)	/* security/bans/report.h */                       \
 	ROW(CLUSTER_MESSAGE_FAILED_REQUESTS, 72) /* monitoring/failures/failures.c */              \
+	ROW(CLUSTER_MESSAGE_TOP, 73)		 /* monitoring/top/top.c */                        \
 	ROW(CLUSTER_MESSAGE_SHARED, 80)		 /* document transfer */                           \
 	ROW(CLUSTER_MESSAGE_OUTLIER_QUERY, 88)	 /* lib/outlier/message.h */                       \
 	ROW(CLUSTER_MESSAGE_OUTLIER_REPLY, 89)

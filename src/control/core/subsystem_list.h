@@ -29,6 +29,7 @@
 	ROW(member_servers) \
 	ROW(auto_bans) \
 	ROW(failures) \
+	ROW(top) \
 	/* Loads the saved overrides and bans, so the servers of DNS and of the members must exist. */ \
 	ROW(state) \
 	/* These two start from the loaded items. */ \

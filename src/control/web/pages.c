@@ -13,6 +13,7 @@
 #include "control/monitoring/stats/routes.h"
 #include "control/monitoring/stats/sampler.h"
 #include "control/monitoring/stats/status.h"
+#include "control/monitoring/top/top.h"
 #include "control/monitoring/traffic/traffic.h"
 #include "control/security/bans/bans.h"
 #include "control/web/dashboard.h"
@@ -207,6 +208,29 @@ static void page_failures(const struct subsystems *deps, struct web_response *a)
 	respond_json(a, all);
 }
 
+static void on_top(void *response, struct top_result *result)
+{
+	respond_json(response, top_json(result));
+	web_response_send(response);
+}
+
+static void cancel_top(void *waiter)
+{
+	list_del(&((struct top_waiter *)waiter)->link);
+}
+
+static void page_top(const struct subsystems *deps, struct web_response *a)
+{
+	struct top_waiter *w = malloc(sizeof(*w));
+
+	if (!w)
+		return out_of_memory(a);
+	*w = (struct top_waiter){.done = on_top, .arg = a};
+	a->state = w;
+	web_response_defer(a, cancel_top, w);
+	top_collect(deps->top, w);
+}
+
 static void page_history(const struct subsystems *deps, struct web_response *a)
 {
 	respond_json(a, history_json(sampler_history(deps->sampler)));
@@ -296,6 +320,7 @@ static const struct page {
 	{"/api/v1/problems", page_problems},
 	{"/api/v1/failures", page_failures},
 	{"/api/v1/responses", page_responses},
+	{"/api/v1/top", page_top},
 	{"/api/v1/traffic", page_traffic},
 	{"/api/v1/history", page_history},
 	{"/api/v1/routes", page_routes},

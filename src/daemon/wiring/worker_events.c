@@ -54,6 +54,7 @@ static void dispatch(const struct subsystems *s, struct worker_event *r, struct 
 		break;
 	case WORKER_EVENT_SESSIONS:
 	case WORKER_EVENT_ERRORS:
+	case WORKER_EVENT_TOP:
 		worker_queries_on_reply(s->worker_queries, r);
 		return; /* taken */
 	case WORKER_EVENT_AUTH_FAILED:

@@ -7,6 +7,7 @@
 #include "http/bytes.h"
 #include "http/query.h"
 #include "outlier/counts.h"
+#include "top/table.h"
 
 #include <sys/param.h>
 
@@ -227,20 +228,24 @@ static bool is_member(struct http_conn *c, const struct addr *a)
 	return proxy_trust_source(loop_snapshot(c->loop)->proxy_trust, a) != PROXY_SOURCE_CLIENT;
 }
 
-bool http_has_test_agent(const struct http_exchange *x, struct span bytes)
+static bool has_agent(const struct http_exchange *x, struct span bytes, struct span product)
 {
-	struct span agent = header_of(&x->head, bytes, HTTP_USER_AGENT),
-		    product = span_str(FAILURE_TEST_AGENT);
+	struct span agent = header_of(&x->head, bytes, HTTP_USER_AGENT);
 
 	return agent.n >= product.n && memcmp(agent.p, product.p, product.n) == 0;
 }
 
+bool http_has_test_agent(const struct http_exchange *x, struct span bytes)
+{
+	return has_agent(x, bytes, span_str(FAILURE_TEST_AGENT));
+}
+
 /* Any client can send the User-Agent, so the request must also come from a member's machine. */
-static bool is_member_test(struct http_exchange *x, struct span bytes)
+static bool is_member_probe(struct http_exchange *x, struct span bytes)
 {
 	struct http_conn *c = x->conn;
 
-	if (!http_has_test_agent(x, bytes))
+	if (!has_agent(x, bytes, span_str("aegislb")))
 		return false;
 	return is_member(c, &c->client) ||
 	       (addr_is_loopback(&c->client) && (c->hop || is_member(c, &c->via)));
@@ -250,7 +255,8 @@ void http_account_request(struct http_exchange *x, struct span bytes)
 {
 	counter_add(&listener_of(x->conn)->requests, 1);
 	keep_host(x);
-	x->is_test = is_member_test(x, bytes);
+	x->is_probe = is_member_probe(x, bytes);
+	x->is_test = x->is_probe && http_has_test_agent(x, bytes);
 	x->is_root = (x->request.method == HTTP_GET || x->request.method == HTTP_HEAD) &&
 		     span_eq(x->request.path, span_str("/")) && x->request.query.n == 0;
 	if (!x->conn->link.tls) /* the header is gone when a sample needs it */
@@ -258,6 +264,9 @@ void http_account_request(struct http_exchange *x, struct span bytes)
 			http_is(header_of(&x->head, bytes, HTTP_X_FORWARDED_PROTO), "https");
 	if (x->conn->loop->logs_access)
 		keep_log_text(x, bytes);
+	else /* for `show top` */
+		x->log.path_len = (uint16_t)keep(
+			&x->log, x->log.host_len, http_part(bytes, x->head.target), TOP_PATH_MAX);
 }
 
 void http_account_bad_head(struct http_exchange *x, struct span bytes)
@@ -367,6 +376,44 @@ void http_account_upstream_end(struct http_exchange *x)
 		end_at_backend(x);
 }
 
+/* A request that passes two nodes counts on one of them: on the first if it is forwarded, and on the second if
+ * that is a server of the first. */
+static bool counts_for_top(struct http_exchange *x, const struct config_route *r)
+{
+	struct loop *loop = x->conn->loop;
+	const struct snapshot_server *server =
+		loop_snapshot(loop)->directory ? assignment_server(&x->assigned, loop) : NULL;
+
+	return x->is_request && !x->is_probe && !x->conn->is_check && !x->conn->hop &&
+	       !(server && server->tag) && !(r && config_route_describes_node(r));
+}
+
+static void count_for_top(struct http_exchange *x)
+{
+	const struct config_route *r =
+		x->route >= 0 ? &http_exchange_listener(x)->routes[x->route] : NULL;
+	const struct http_log_text *log = &x->log;
+	struct top_request q;
+	uint32_t us;
+
+	if (!counts_for_top(x, r))
+		return;
+	us = x->first_byte_us ? x->first_byte_us : age_us(x);
+	q.host = span_of(log->bytes, log->host_len);
+	q.target = r && r->private_path
+			   ? span_str("/(hidden)")
+			   : span_of(log->bytes + log->host_len + log->method_len, log->path_len);
+	addr_to_ipv6(&x->client, q.client);
+	q.counts = (struct top_counts){.requests = 1,
+		.bytes = x->bytes_in + x->bytes_out,
+		.errors =
+			x->status >= 500 || (x->phase != HTTP_PHASE_TUNNEL && is_response_error(x)),
+		.client_errors = x->status / 100 == 4,
+		.sum_us = us,
+		.max_us = us};
+	top_table_add(x->conn->loop->top, loop_now(x->conn->loop), &q);
+}
+
 void http_account_end(struct http_exchange *x)
 {
 	struct counters_listener *l = listener_of(x->conn);
@@ -385,6 +432,7 @@ void http_account_end(struct http_exchange *x)
 		http_failure_of_exchange(x);
 	http_account_upstream_end(x);
 	counter_add(&x->conn->loop->counters->requests_ended[x->reason], 1);
+	count_for_top(x);
 	if (x->conn->loop->logs_access)
 		record_request(x);
 }

@@ -98,6 +98,7 @@ struct http_exchange {
 	uint8_t reason;	     /* enum end_reason */
 	bool has_expect;     /* the head has Expect: 100-continue, even without a body */
 	bool is_request;     /* the head was parsed */
+	bool is_probe;	     /* any request that a member makes itself, such as a health check */
 	bool is_test;	     /* a member's test request */
 	bool is_root;	     /* a GET or HEAD of "/" without a query */
 	bool is_maintenance; /* the server's response is a 503 with Retry-After */

@@ -1,4 +1,5 @@
 #include "data/io/loop.h"
+#include "top/table.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -100,14 +101,16 @@ bool loop_init(struct loop *loop)
 	offenses_init(loop);
 	failure_report_init(loop);
 	samples_init(loop);
+	loop->top = top_table_new(prng_next(&loop->prng));
 	loop->poller = poller_new();
-	return loop->poller && timers_init(&loop->timers, loop_now(loop));
+	return loop->top && loop->poller && timers_init(&loop->timers, loop_now(loop));
 }
 
 void loop_release(struct loop *loop)
 {
 	failure_report_release(loop);
 	samples_release(loop);
+	top_table_free(loop->top);
 	tls_cache_release(&loop->tls);
 	buffers_release(&loop->buffers);
 	poller_free(loop->poller);

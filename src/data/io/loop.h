@@ -56,6 +56,7 @@ struct loop {
 	struct offenses_batch offenses;
 	struct failure_report failure_report;
 	struct samples samples;
+	struct top_table *top;
 	uint8_t scratch[LOOP_SCRATCH_BYTES]; /* for reads that are consumed at once */
 };
 

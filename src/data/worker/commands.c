@@ -8,6 +8,7 @@
 #include "data/worker/internal.h"
 #include "data/worker/reset_address.h"
 #include "runtime/message.h"
+#include "top/table.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -129,6 +130,19 @@ static void list_errors(struct worker *w, const struct worker_command *o)
 	loop_send_event(&w->loop, r);
 }
 
+static void list_top(struct worker *w, const struct worker_command *o)
+{
+	struct worker_event *r = worker_event_new(WORKER_EVENT_TOP, w->loop.index);
+	struct top_report report = {0};
+
+	if (!r)
+		return;
+	r->tag = o->tag;
+	top_table_report(w->loop.top, loop_now(&w->loop), o->host, &report);
+	r->items.any = top_report_finish(&report, o->max, &r->n);
+	loop_send_event(&w->loop, r);
+}
+
 void worker_report_drained(struct worker *w)
 {
 	if (!w->loop.draining || w->drained || worker_open(w) > 0)
@@ -182,6 +196,9 @@ static void execute(struct worker *w, struct worker_command *o)
 		return;
 	case WORKER_LIST_ERRORS:
 		list_errors(w, o);
+		return;
+	case WORKER_LIST_TOP:
+		list_top(w, o);
 		return;
 	case WORKER_STOP_ACCEPTING:
 		if (!w->loop.draining)

@@ -4,7 +4,6 @@
 #include "control/core/workers/query.h"
 #include "control/monitoring/failures/failures.h"
 #include "explain/explain.h"
-#include "idna/idna.h"
 
 #include <stdlib.h>
 
@@ -50,8 +49,6 @@ static void on_flushed(void *arg)
 
 static void run_show(struct command *cmd)
 {
-	const char *wrong, *word = explain_name_in(cmd->args[2]);
-	char ascii[IDNA_SIZE];
 	struct listing *l;
 
 	l = calloc(1, sizeof(*l));
@@ -61,13 +58,11 @@ static void run_show(struct command *cmd)
 	list_init(&l->waiter.link);
 	cmd->state = l;
 	cmd->state_free = listing_free;
-	if (cmd->n_args > 2 &&
-		(idna_to_ascii(span_of(word, strcspn(word, "/")), ascii, &wrong) != IDNA_OK ||
-			hostname_normalize(span_str(ascii), l->host) <= 0))
-		return command_error(cmd, "'%.64s' is not a host name.", word);
+	if (cmd->n_args > 2 && !explain_host_in(cmd->args[2], l->host))
+		return command_error(cmd, "'%.64s' is not a host name.", cmd->args[2]);
 	/* A worker sends its pending failures before it replies. */
-	l->worker_query = worker_query_start(
-		cmd->deps->worker_queries, WORKER_LIST_ERRORS, 1, on_flushed, cmd);
+	l->worker_query = worker_query_start(cmd->deps->worker_queries,
+		(struct worker_command){.kind = WORKER_LIST_ERRORS, .max = 1}, on_flushed, cmd);
 	if (!l->worker_query)
 		on_flushed(cmd);
 	cmd->more = write_listing;

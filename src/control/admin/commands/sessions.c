@@ -49,8 +49,8 @@ static struct sessions_dump *ask_workers(struct command *cmd, enum worker_comman
 		return NULL;
 	}
 	d->max = (uint32_t)(total / cmd->deps->workers->count + 1);
-	d->worker_query =
-		worker_query_start(cmd->deps->worker_queries, kind, d->max, on_listed, cmd);
+	d->worker_query = worker_query_start(cmd->deps->worker_queries,
+		(struct worker_command){.kind = kind, .max = d->max}, on_listed, cmd);
 	cmd->state = d;
 	cmd->state_free = dump_free;
 	if (!d->worker_query) {

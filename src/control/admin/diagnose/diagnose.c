@@ -707,8 +707,9 @@ static void run_diagnose(struct command *cmd)
 		return command_error(cmd, "'%.64s' is not a host name.", word);
 	if (!take_path(d, word + strcspn(word, "/")))
 		return command_error(cmd, "'%.64s' has an invalid path.", word);
-	d->worker_query = worker_query_start(cmd->deps->worker_queries, WORKER_LIST_ERRORS,
-		ERRORS_ASKED, diagnose_trials_start, cmd);
+	d->worker_query = worker_query_start(cmd->deps->worker_queries,
+		(struct worker_command){.kind = WORKER_LIST_ERRORS, .max = ERRORS_ASKED},
+		diagnose_trials_start, cmd);
 	/* A monitor checks many hosts at once, and the verdict does not need the workers' refusals. */
 	if (!d->worker_query && d->check)
 		diagnose_trials_start(cmd);

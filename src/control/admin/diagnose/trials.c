@@ -202,8 +202,8 @@ static void on_trial_done(void *arg)
 	if (--d->n_running > 0)
 		return;
 	/* A worker sends its pending failures before it replies. */
-	d->flush = worker_query_start(
-		cmd->deps->worker_queries, WORKER_LIST_ERRORS, 1, on_flushed, cmd);
+	d->flush = worker_query_start(cmd->deps->worker_queries,
+		(struct worker_command){.kind = WORKER_LIST_ERRORS, .max = 1}, on_flushed, cmd);
 	if (!d->flush)
 		on_flushed(cmd);
 }

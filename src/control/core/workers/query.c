@@ -76,11 +76,10 @@ void worker_queries_on_reply(struct worker_queries *all, struct worker_event *r)
 		event_active(l->timeout, EV_TIMEOUT, 0);
 }
 
-struct worker_query *worker_query_start(struct worker_queries *all, enum worker_command_kind kind,
-	uint32_t max, void (*done)(void *arg), void *arg)
+struct worker_query *worker_query_start(struct worker_queries *all, struct worker_command command,
+	void (*done)(void *arg), void *arg)
 {
 	const struct worker_queries_deps *deps = &all->deps;
-	struct worker_command command = {.kind = kind, .max = max, .tag = ++all->next_tag};
 	struct worker_query *l;
 
 	if (all->n == WORKER_QUERIES_MAX)
@@ -89,7 +88,7 @@ struct worker_query *worker_query_start(struct worker_queries *all, enum worker_
 	if (!l)
 		return NULL;
 	l->all = all;
-	l->tag = command.tag;
+	l->tag = command.tag = ++all->next_tag;
 	l->done = done;
 	l->arg = arg;
 	l->timeout = evtimer_new(deps->base, on_timeout, l);

@@ -1,4 +1,4 @@
-/* Asks all workers for their sessions or recent errors, and collects the replies. A worker that
+/* Asks all workers for a list, such as their sessions, and collects the replies. A worker that
  * takes longer than WORKER_QUERY_TIMEOUT_MS is counted as missing. */
 #ifndef CONTROL_CORE_WORKERS_QUERY_H
 #define CONTROL_CORE_WORKERS_QUERY_H
@@ -25,11 +25,10 @@ void worker_queries_free(struct worker_queries *all);
 /* Takes ownership of a reply and adds it to its query, if that still waits. */
 void worker_queries_on_reply(struct worker_queries *all, struct worker_event *r);
 
-/* Sends WORKER_LIST_SESSIONS or WORKER_LIST_ERRORS for up to `max` entries per worker, and later
- * calls `done` once from the loop. Returns NULL if out of memory or WORKER_QUERIES_MAX queries
- * are running. */
-struct worker_query *worker_query_start(struct worker_queries *all, enum worker_command_kind kind,
-	uint32_t max, void (*done)(void *arg), void *arg);
+/* Sends a WORKER_LIST_ command to each worker, and later calls `done` once from the loop. Returns
+ * NULL if out of memory or WORKER_QUERIES_MAX queries are running. */
+struct worker_query *worker_query_start(struct worker_queries *all, struct worker_command command,
+	void (*done)(void *arg), void *arg);
 
 /* Cancels the query if it is running. Accepts NULL. */
 void worker_query_free(struct worker_query *l);

@@ -146,17 +146,6 @@ struct traffic_report *traffic_report_of(
 
 /* --- text --- */
 
-static void write_size(struct textbuf *out, uint64_t bytes)
-{
-	static const char *const units[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
-	double n = (double)bytes;
-	unsigned unit = 0;
-
-	for (; n >= 999.95 && unit < 6; unit++)
-		n /= 1000;
-	textbuf_fmt(out, " %7.*f %-*s", unit > 0, n, 2, units[unit]);
-}
-
 static void write_names(struct textbuf *out, const char *names)
 {
 	for (const char *p = names; *p; p += strcspn(p, "\n") + 1)
@@ -175,9 +164,9 @@ static void write_rows(struct textbuf *out, const struct traffic_series *s, bool
 			continue;
 		textbuf_fmt(out, "%-24s %-10s", s->service[0] ? s->service : "(all)",
 			traffic_period_text(row->period, period));
-		write_size(out, row->in);
-		write_size(out, row->out);
-		write_size(out, row->in + row->out);
+		textbuf_size(out, row->in);
+		textbuf_size(out, row->out);
+		textbuf_size(out, row->in + row->out);
 		textbuf_char(out, '\n');
 	}
 }

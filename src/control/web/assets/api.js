@@ -35,6 +35,7 @@ const sources = {
     actions: {maxAgeMs: 15000},
     certs: {maxAgeMs: 15000},
     routes: {parse: text => learnNames(JSON.parse(text)), maxAgeMs: 15000},
+    top: {maxAgeMs: 5000},
     traffic: {maxAgeMs: 15000},
 };
 

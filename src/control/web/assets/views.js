@@ -13,6 +13,7 @@ import {overviewView} from "./overview.js";
 import {shortTarget, siteBackends} from "./sites.js";
 import {backendState, failureTone, protocolOf, serverLabel, serviceTone, toneOf, worstFirst} from "./status.js";
 import {table} from "./table.js";
+import {topView} from "./top.js";
 
 const actionColumn = node => areEnabled() ? [{label: "Action", class: "action", node}] : [];
 const actionsNote = ({actions}) => !actions.enabled && html("p", {class: "muted"}, message(actions.reason));
@@ -214,6 +215,7 @@ export const views = new Map([
     ["servers", {label: "Servers", needs: ["stat", "responses"], render: servers, search: "Search by name, address or state"}],
     ["routes", {label: "Routes", needs: ["routes", "stat", "responses"], render: routes, search: "Search by host, middleware or source"}],
     ["responses", {label: "Status codes", needs: ["responses"], render: responses, search: "Search by backend, server or code"}],
+    ["top", topView],
     ["certificates", certificatesView],
     ["traffic", {label: "Traffic", needs: ["traffic"], render: traffic, search: "Search by service"}],
     ["bans", {label: "Bans", needs: ["bans"], render: bans, search: "Search by address, node or reason"}],

@@ -1,0 +1,189 @@
+#include "control/cluster/survey.h"
+
+#include "base/wire.h"
+#include "control/core/timer.h"
+
+#include <sodium.h>
+#include <stdlib.h>
+
+enum { VERSION = 1, QUERY = 1, REPLY = 2, RESEND_MS = 250, GIVE_UP_MS = 1500 };
+
+struct peer {
+	struct survey_answer answer;
+	uint16_t page; /* the first one that has not arrived */
+	struct mono heard;
+	bool is_asked;
+};
+
+struct survey {
+	struct cluster *cluster;
+	const struct survey_type *type;
+	void *arg;
+	struct cluster_subscriber subscriber;
+	struct event *timer;
+	uint32_t query;
+	struct textbuf question;
+	struct peer *peers;
+	size_t n_peers;
+};
+
+static void send_to(struct survey *s, uint8_t type, const struct survey_request *q,
+	uint16_t next_page, struct span payload)
+{
+	uint8_t bytes[CLUSTER_VALUE_MAX];
+	struct wire_writer w = wire_write(bytes, sizeof(bytes));
+
+	wire_put_u8(&w, VERSION);
+	wire_put_u8(&w, type);
+	wire_put_u32(&w, q->query);
+	wire_put_u16(&w, q->page);
+	wire_put_u16(&w, next_page);
+	wire_put_bytes(&w, payload);
+	cluster_send(s->cluster, q->from, s->type->message, span_of(bytes, wire_written(&w)));
+}
+
+void survey_reply(
+	struct survey *s, const struct survey_request *q, uint16_t next_page, struct span page)
+{
+	send_to(s, REPLY, q, next_page, page);
+}
+
+static void ask(struct survey *s, const struct peer *p)
+{
+	send_to(s, QUERY, &(struct survey_request){p->answer.member, s->query, p->page}, 0,
+		span_of(s->question.buf, s->question.len));
+}
+
+static void give_up(struct peer *p)
+{
+	textbuf_release(&p->answer.bytes);
+	p->answer.is_missing = true;
+	p->is_asked = false;
+}
+
+static bool is_waiting(const struct survey *s)
+{
+	for (size_t i = 0; i < s->n_peers; i++)
+		if (s->peers[i].is_asked)
+			return true;
+	return false;
+}
+
+static void take_page(struct survey *s, struct peer *p, uint16_t next_page, struct span page)
+{
+	textbuf_span(&p->answer.bytes, page);
+	p->heard = mono_now();
+	p->is_asked = next_page > p->page;
+	p->page = next_page;
+	if (p->answer.bytes.failed || p->answer.bytes.len > s->type->answer_max)
+		give_up(p);
+	if (p->is_asked)
+		ask(s, p);
+	else if (!is_waiting(s))
+		timer_add_ms(s->timer, 0);
+}
+
+static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value)
+{
+	struct survey *s = arg;
+	struct wire_reader r = wire_read(value);
+	struct survey_request q = {.from = from};
+	uint16_t next_page;
+	uint8_t type;
+
+	if (kind != s->type->message || wire_u8(&r) != VERSION)
+		return;
+	type = wire_u8(&r);
+	q.query = wire_u32(&r);
+	q.page = wire_u16(&r);
+	next_page = wire_u16(&r);
+	value = wire_bytes(&r, wire_left(&r));
+	if (!r.failed && type == QUERY)
+		s->type->asked(s->arg, &q, value);
+	if (r.failed || type != REPLY || q.query != s->query)
+		return;
+	for (size_t i = 0; i < s->n_peers; i++)
+		if (s->peers[i].answer.member == from && s->peers[i].is_asked &&
+			s->peers[i].page == q.page)
+			return take_page(s, &s->peers[i], next_page, value);
+}
+
+static void on_timer(evutil_socket_t fd, short what, void *arg)
+{
+	struct survey *s = arg;
+
+	(void)fd;
+	(void)what;
+	for (size_t i = 0; i < s->n_peers; i++) {
+		struct peer *p = &s->peers[i];
+
+		if (p->is_asked && mono_reached(mono_now(), mono_add_ms(p->heard, GIVE_UP_MS)))
+			give_up(p);
+		else if (p->is_asked)
+			ask(s, p);
+	}
+	if (is_waiting(s))
+		timer_add_ms(s->timer, RESEND_MS);
+	else
+		s->type->done(s->arg);
+}
+
+static void drop_answers(struct survey *s)
+{
+	while (s->n_peers > 0)
+		textbuf_release(&s->peers[--s->n_peers].answer.bytes);
+	free(s->peers);
+	textbuf_release(&s->question);
+}
+
+void survey_start(struct survey *s, struct span question)
+{
+	size_t n_members = cluster_members(s->cluster);
+
+	drop_answers(s);
+	s->peers = calloc(n_members, sizeof(*s->peers));
+	s->query++;
+	textbuf_span(&s->question, question);
+	for (size_t i = 1; s->peers && i < n_members; i++) {
+		const struct cluster_member *m = cluster_member_at(s->cluster, i);
+
+		if (!cluster_is_live(m))
+			continue;
+		s->peers[s->n_peers] = (struct peer){
+			.answer.member = m->id, .heard = mono_now(), .is_asked = true};
+		ask(s, &s->peers[s->n_peers++]);
+	}
+	timer_add_ms(s->timer, s->n_peers > 0 ? RESEND_MS : 0);
+}
+
+const struct survey_answer *survey_answer(const struct survey *s, size_t i)
+{
+	return i < s->n_peers ? &s->peers[i].answer : NULL;
+}
+
+struct survey *survey_new(
+	struct event_base *base, struct cluster *cluster, const struct survey_type *type, void *arg)
+{
+	static const struct cluster_hooks hooks = {.message = on_message};
+	struct survey *s = malloc(sizeof(*s));
+
+	if (!s)
+		return NULL;
+	*s = (struct survey){cluster, type, arg, .timer = evtimer_new(base, on_timer, s),
+		.query = randombytes_random()};
+	if (!s->timer) {
+		free(s);
+		return NULL;
+	}
+	cluster_subscribe(cluster, &s->subscriber, &hooks, s);
+	return s;
+}
+
+void survey_free(struct survey *s)
+{
+	if (!s)
+		return;
+	drop_answers(s);
+	event_free(s->timer);
+	free(s);
+}

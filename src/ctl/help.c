@@ -79,7 +79,7 @@ static const struct entry {
 	{GROUP, "Bans", "", ""},
 	{MAIN, "ban NETWORK [for TIME] [REASON]", "ban on every node", "192.0.2.0/24 for 2h spam"},
 	{MAIN, "unban NETWORK", "remove a ban", "192.0.2.0/24"},
-	{MAIN, "show bans", "list bans with their remaining time", "--json"},
+	{MAIN, "show bans [ADDRESS]", "list bans, or those that cover an address", "--json"},
 	{MORE, "bans export", "print all bans as a plain list", ">bans.txt"},
 	{MORE, "bans import FILE [for TIME]", "ban a list; - is standard input", "bans.txt"},
 	{MORE, "add bans NET,SECONDS,[REASON]…", "add several bans", "192.0.2.7,60, 192.0.2.9,0,"},

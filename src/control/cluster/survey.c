@@ -1,6 +1,7 @@
 #include "control/cluster/survey.h"
 
 #include "base/wire.h"
+#include "control/cluster/identity.h"
 #include "control/core/timer.h"
 
 #include <sodium.h>
@@ -11,7 +12,6 @@ enum { VERSION = 1, QUERY = 1, REPLY = 2, RESEND_MS = 250, GIVE_UP_MS = 1500 };
 struct peer {
 	struct survey_answer answer;
 	uint16_t page; /* the first one that has not arrived */
-	struct mono heard;
 	bool is_asked;
 };
 
@@ -54,6 +54,14 @@ static void ask(struct survey *s, const struct peer *p)
 		span_of(s->question.buf, s->question.len));
 }
 
+static struct peer *find_peer(const struct survey *s, uint64_t member)
+{
+	for (size_t i = 0; i < s->n_peers; i++)
+		if (s->peers[i].answer.member == member)
+			return &s->peers[i];
+	return NULL;
+}
+
 static void give_up(struct peer *p)
 {
 	textbuf_release(&p->answer.bytes);
@@ -72,8 +80,9 @@ static bool is_waiting(const struct survey *s)
 static void take_page(struct survey *s, struct peer *p, uint16_t next_page, struct span page)
 {
 	textbuf_span(&p->answer.bytes, page);
-	p->heard = mono_now();
+	p->answer.heard = mono_now();
 	p->is_asked = next_page > p->page;
+	p->answer.is_missing &= p->is_asked;
 	p->page = next_page;
 	if (p->answer.bytes.failed || p->answer.bytes.len > s->type->answer_max)
 		give_up(p);
@@ -88,6 +97,7 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 	struct survey *s = arg;
 	struct wire_reader r = wire_read(value);
 	struct survey_request q = {.from = from};
+	struct peer *p;
 	uint16_t next_page;
 	uint8_t type;
 
@@ -100,12 +110,10 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 	value = wire_bytes(&r, wire_left(&r));
 	if (!r.failed && type == QUERY)
 		s->type->asked(s->arg, &q, value);
-	if (r.failed || type != REPLY || q.query != s->query)
-		return;
-	for (size_t i = 0; i < s->n_peers; i++)
-		if (s->peers[i].answer.member == from && s->peers[i].is_asked &&
-			s->peers[i].page == q.page)
-			return take_page(s, &s->peers[i], next_page, value);
+	p = find_peer(s, from);
+	if (!r.failed && type == REPLY && q.query == s->query && p && p->is_asked &&
+		p->page == q.page)
+		take_page(s, p, next_page, value);
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *arg)
@@ -117,7 +125,8 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	for (size_t i = 0; i < s->n_peers; i++) {
 		struct peer *p = &s->peers[i];
 
-		if (p->is_asked && mono_reached(mono_now(), mono_add_ms(p->heard, GIVE_UP_MS)))
+		if (p->is_asked &&
+			mono_reached(mono_now(), mono_add_ms(p->answer.heard, GIVE_UP_MS)))
 			give_up(p);
 		else if (p->is_asked)
 			ask(s, p);
@@ -138,27 +147,43 @@ static void drop_answers(struct survey *s)
 
 void survey_start(struct survey *s, struct span question)
 {
-	size_t n_members = cluster_members(s->cluster);
+	size_t n = 0, n_members = cluster_members(s->cluster);
+	struct peer *peers = calloc(n_members, sizeof(*peers));
 
+	/* A silent member stays missing until it has answered. */
+	for (size_t i = 1; peers && i < n_members; i++) {
+		const struct cluster_member *m = cluster_member_at(s->cluster, i);
+		const struct peer *old = find_peer(s, m->id);
+
+		if (cluster_is_live(m))
+			peers[n++] = (struct peer){.is_asked = true,
+				.answer = {m->id, .heard = mono_now(),
+					.is_missing = old && old->answer.is_missing}};
+	}
 	drop_answers(s);
-	s->peers = calloc(n_members, sizeof(*s->peers));
+	s->peers = peers;
+	s->n_peers = n;
 	s->query++;
 	textbuf_span(&s->question, question);
-	for (size_t i = 1; s->peers && i < n_members; i++) {
-		const struct cluster_member *m = cluster_member_at(s->cluster, i);
-
-		if (!cluster_is_live(m))
-			continue;
-		s->peers[s->n_peers] = (struct peer){
-			.answer.member = m->id, .heard = mono_now(), .is_asked = true};
-		ask(s, &s->peers[s->n_peers++]);
-	}
-	timer_add_ms(s->timer, s->n_peers > 0 ? RESEND_MS : 0);
+	for (size_t i = 0; i < n; i++)
+		ask(s, &peers[i]);
+	timer_add_ms(s->timer, n > 0 ? RESEND_MS : 0);
 }
 
-const struct survey_answer *survey_answer(const struct survey *s, size_t i)
+const struct survey_answer *survey_answer(const struct survey *s, uint64_t member)
 {
-	return i < s->n_peers ? &s->peers[i].answer : NULL;
+	const struct peer *p = find_peer(s, member);
+
+	return p ? &p->answer : NULL;
+}
+
+const char *survey_lacks(const struct survey *s, const struct cluster_member *m, unsigned window_s)
+{
+	const struct survey_answer *a = survey_answer(s, m->id);
+
+	if (cluster_is_absent(s->cluster, m, window_s))
+		return m->state == CLUSTER_DEAD ? "is dead" : "has stopped";
+	return a && a->is_missing && cluster_is_live(m) ? "did not reply in time" : NULL;
 }
 
 struct survey *survey_new(

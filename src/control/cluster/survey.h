@@ -28,6 +28,7 @@ struct survey_type {
 struct survey_answer {
 	uint64_t member;
 	struct textbuf bytes; /* all pages; empty if it is missing */
+	struct mono heard;
 	bool is_missing;
 };
 
@@ -41,8 +42,12 @@ void survey_free(struct survey *s);
 /* Discards the previous answers, and asks. Do not call it again before `done`. */
 void survey_start(struct survey *s, struct span question);
 
-/* Returns the i-th answer, or NULL. It is valid from `done` until the next start. */
-const struct survey_answer *survey_answer(const struct survey *s, size_t i);
+/* Returns a member's answer, or NULL if it was not asked. It is valid from `done` until the next start. */
+const struct survey_answer *survey_answer(const struct survey *s, uint64_t member);
+
+/* Tests whether a report that covers the last `window_s` seconds lacks this member. Returns the reason, such as "is dead",
+ * or NULL. */
+const char *survey_lacks(const struct survey *s, const struct cluster_member *m, unsigned window_s);
 
 /* Sends a page. `next_page` is above q->page, or 0 at the end. */
 void survey_reply(

@@ -83,7 +83,7 @@ def test_the_standby_names_the_slow_path_and_the_busy_client(labs, tmp_path):
         standby.kill()
         browser.wait("#view", "no reply from lb-02")
         assert browser.errors() == []
-    assert "# lb-02 did not reply" in owner.ask("show top")
+    assert "# lb-02 is down or did not reply" in owner.ask("show top")
 
 
 def test_a_request_that_a_node_proxies_to_a_member_counts_once(labs):

@@ -1,24 +1,16 @@
 #include "control/monitoring/failures/failures.h"
 
-#include "control/cluster/identity.h"
+#include "base/array.h"
+#include "control/cluster/survey.h"
 #include "control/core/file_poller.h"
-#include "control/core/timer.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/failures/last_stop.h"
 #include "log/log.h"
 
-#include <sodium.h>
 #include <stdlib.h>
 
 enum {
-	VERSION = 1,
-	QUERY = 1,
-	REPLY = 2,
-	HEADER_BYTES = 10,
-	KNOWS_PREFLIGHTS =
-		1, /* follows the header of a query; without it, 0.7.0 omits refused preflights */
-	RESEND_MS = 250,
-	GIVE_UP_MS = 1500, /* without a reply from the member */
+	KNOWS_PREFLIGHTS = 1, /* the question; without it, 0.7.0 omits refused preflights */
 	REFRESH_MS = 2000,
 	SPENT_TRAPS = 16,
 	SPENT_TRAP_MS = 5000,
@@ -26,25 +18,18 @@ enum {
 	LOG_EVERY_MS = 30000,
 };
 
-_Static_assert(HEADER_BYTES + FAILURE_ROW_ROOM <= CLUSTER_VALUE_MAX, "a row fits a message");
+_Static_assert((int)FAILURE_ROW_ROOM <= (int)SURVEY_PAGE_BYTES, "a row fits a message");
 
-struct rows {
-	struct failure_row *all;
+/* The rows that a member has last sent. */
+struct peer {
+	uint64_t id;
+	struct failure_row *rows;
 	size_t n;
 	struct mono taken;
 };
 
-struct peer {
-	uint64_t id;
-	struct rows known, arriving;
-	uint16_t next_slot; /* the first one that has not arrived */
-	struct mono heard;
-	bool is_asked, is_missing;
-};
-
 struct failures {
 	struct failures_deps deps;
-	struct cluster_subscriber subscriber;
 	struct failure_table table;
 	struct list traps;
 	struct {
@@ -58,9 +43,8 @@ struct failures {
 
 	struct peer *peers;
 	size_t n_peers;
-	struct event *timer;
+	struct survey *survey;
 	struct list waiting, waiting_for_next; /* for the running query, and for a later one */
-	uint32_t query;
 	bool is_running;
 	struct mono finished;
 
@@ -194,152 +178,74 @@ void failures_clear_trap(struct failures *f, struct failure_trap *trap)
 	f->spent[f->n_spent++ % SPENT_TRAPS].until_ms = now_ms() + SPENT_TRAP_MS;
 }
 
-/* --- messages (doc/internals/protocol.md) --- */
+/* --- asking the members (doc/internals/protocol.md) --- */
 
-struct header {
-	uint8_t type;
-	uint32_t query;
-	uint16_t slot, next_slot;
-};
-
-static void send_to(struct failures *f, uint64_t to, struct header h, struct span rows)
+static void on_asked(void *arg, const struct survey_request *q, struct span question)
 {
-	uint8_t bytes[HEADER_BYTES + FAILURE_ROW_ROOM];
-	struct wire_writer w = wire_write(bytes, sizeof(bytes));
-
-	wire_put_u8(&w, VERSION);
-	wire_put_u8(&w, h.type);
-	wire_put_u32(&w, h.query);
-	wire_put_u16(&w, h.slot);
-	wire_put_u16(&w, h.next_slot);
-	wire_put_bytes(&w, rows);
-	cluster_send(f->deps.cluster, to, CLUSTER_MESSAGE_FAILED_REQUESTS,
-		span_of(bytes, wire_written(&w)));
-}
-
-static void reply(struct failures *f, uint64_t to, struct header h)
-{
+	struct failures *f = arg;
 	uint8_t bytes[FAILURE_ROW_ROOM];
 	struct wire_writer w = wire_write(bytes, sizeof(bytes));
 	uint64_t now = now_ms();
 	struct failure_row row;
+	uint16_t slot;
 
+	(void)question;
 	f->table.generation = f->deps.process->generation->number;
-	h.type = REPLY;
-	for (h.next_slot = h.slot; h.next_slot < FAILURE_KINDS_MAX; h.next_slot++)
-		if (read_row(f, h.next_slot, now, &row) && !failure_row_write(&w, &row))
+	for (slot = q->page; slot < FAILURE_KINDS_MAX; slot++)
+		if (read_row(f, slot, now, &row) && !failure_row_write(&w, &row))
 			break;
-	if (h.next_slot >= FAILURE_KINDS_MAX)
-		h.next_slot = 0;
-	send_to(f, to, h, span_of(bytes, wire_written(&w)));
+	survey_reply(f->survey, q, slot < FAILURE_KINDS_MAX ? slot : 0,
+		span_of(bytes, wire_written(&w)));
 }
 
-static void ask(struct failures *f, const struct peer *p)
+static struct peer read_answer(const struct survey_answer *a)
 {
-	const uint8_t flags = KNOWS_PREFLIGHTS;
-
-	send_to(f, p->id, (struct header){QUERY, f->query, p->next_slot, 0}, span_of(&flags, 1));
-}
-
-static struct peer *find_peer(const struct failures *f, uint64_t id)
-{
-	for (size_t i = 0; i < f->n_peers; i++)
-		if (f->peers[i].id == id)
-			return &f->peers[i];
-	return NULL;
-}
-
-static void end_transfer(struct peer *p, bool is_complete)
-{
-	if (is_complete) {
-		free(p->known.all);
-		p->known = p->arriving;
-	} else {
-		free(p->arriving.all);
-	}
-	p->arriving = (struct rows){0};
-	p->is_asked = false;
-	p->is_missing = !is_complete;
-}
-
-static bool is_waiting(const struct failures *f)
-{
-	for (size_t i = 0; i < f->n_peers; i++)
-		if (f->peers[i].is_asked)
-			return true;
-	return false;
-}
-
-static void take_reply(struct failures *f, struct peer *p, struct header h, struct wire_reader *r)
-{
-	struct rows *rows = &p->arriving;
+	struct wire_reader r = wire_read(span_of(a->bytes.buf, a->bytes.len));
+	struct peer p = {.id = a->member, .taken = a->heard};
 	struct failure_row row;
+	size_t room = 0;
 
-	while (rows->n < FAILURE_KINDS_MAX && failure_row_read(r, &row)) {
-		struct failure_row *all = realloc(rows->all, (rows->n + 1) * sizeof(row));
-
-		if (!all)
-			break;
-		rows->all = all;
-		rows->all[rows->n++] = row;
-	}
-	p->heard = rows->taken = mono_now();
-	p->next_slot = h.next_slot;
-	if (h.next_slot > h.slot)
-		return ask(f, p);
-	end_transfer(p, true);
-	if (!is_waiting(f))
-		timer_add_ms(f->timer, 0);
+	while (p.n < FAILURE_KINDS_MAX && failure_row_read(&r, &row) &&
+		ARRAY_RESERVE(p.rows, room, p.n + 1))
+		p.rows[p.n++] = row;
+	return p;
 }
 
-static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value)
+static void free_peers(struct failures *f)
 {
-	struct failures *f = arg;
-	struct wire_reader r = wire_read(value);
-	struct header h;
-	struct peer *p;
-
-	if (kind != CLUSTER_MESSAGE_FAILED_REQUESTS || wire_u8(&r) != VERSION)
-		return;
-	h.type = wire_u8(&r);
-	h.query = wire_u32(&r);
-	h.slot = wire_u16(&r);
-	h.next_slot = wire_u16(&r);
-	p = find_peer(f, from);
-	if (!r.failed && h.type == QUERY)
-		reply(f, from, h);
-	else if (!r.failed && h.type == REPLY && p && p->is_asked && h.query == f->query &&
-		 h.slot == p->next_slot)
-		take_reply(f, p, h, &r);
+	for (size_t i = 0; i < f->n_peers; i++)
+		free(f->peers[i].rows);
+	free(f->peers);
 }
 
-/* --- queries --- */
-
-/* Makes f->peers the list of the other live members. */
+/* A live member that has not answered keeps its earlier rows. */
 static void update_peers(struct failures *f)
 {
 	size_t n = 0, n_members = cluster_members(f->deps.cluster);
 	struct peer *peers = calloc(n_members, sizeof(*peers));
 
 	for (size_t i = 1; peers && i < n_members; i++) {
-		const struct cluster_member *m = cluster_member_at(f->deps.cluster, i);
-		struct peer *old = find_peer(f, m->id);
+		const struct survey_answer *a =
+			survey_answer(f->survey, cluster_member_at(f->deps.cluster, i)->id);
 
-		if (!cluster_is_live(m))
-			continue;
-		peers[n++] = old ? *old : (struct peer){.id = m->id};
-		if (old)
-			old->known.all = NULL;
+		if (a && !a->is_missing)
+			peers[n++] = read_answer(a);
+		for (size_t k = 0; a && a->is_missing && k < f->n_peers; k++) {
+			if (f->peers[k].id == a->member) {
+				peers[n++] = f->peers[k];
+				f->peers[k].rows = NULL;
+			}
+		}
 	}
-	for (size_t i = 0; i < f->n_peers; i++)
-		free(f->peers[i].known.all);
-	free(f->peers);
+	free_peers(f);
 	f->peers = peers;
 	f->n_peers = n;
 }
 
 static void start_query(struct failures *f)
 {
+	const uint8_t question = KNOWS_PREFLIGHTS;
+
 	while (!list_is_empty(&f->waiting_for_next)) {
 		struct list *waiter = f->waiting_for_next.next;
 
@@ -348,19 +254,14 @@ static void start_query(struct failures *f)
 	}
 	f->table.generation = f->deps.process->generation->number;
 	f->is_running = true;
-	f->query++;
-	update_peers(f);
-	for (struct peer *p = f->peers; f->n_peers > 0 && p < f->peers + f->n_peers; p++) {
-		p->is_asked = true;
-		p->next_slot = 0;
-		p->heard = mono_now();
-		ask(f, p);
-	}
-	timer_add_ms(f->timer, f->n_peers > 0 ? RESEND_MS : 0);
+	survey_start(f->survey, span_of(&question, 1));
 }
 
-static void finish_query(struct failures *f)
+static void finish_query(void *arg)
 {
+	struct failures *f = arg;
+
+	update_peers(f);
 	while (!list_is_empty(&f->waiting)) {
 		struct failures_waiter *w =
 			container_of(f->waiting.next, struct failures_waiter, link);
@@ -372,26 +273,6 @@ static void finish_query(struct failures *f)
 	f->finished = mono_now();
 	if (!list_is_empty(&f->waiting_for_next))
 		start_query(f);
-}
-
-static void on_timer(evutil_socket_t fd, short what, void *arg)
-{
-	struct failures *f = arg;
-
-	(void)fd;
-	(void)what;
-	for (size_t i = 0; i < f->n_peers; i++) {
-		struct peer *p = &f->peers[i];
-
-		if (p->is_asked && mono_reached(mono_now(), mono_add_ms(p->heard, GIVE_UP_MS)))
-			end_transfer(p, false);
-		else if (p->is_asked)
-			ask(f, p);
-	}
-	if (is_waiting(f))
-		timer_add_ms(f->timer, RESEND_MS);
-	else
-		finish_query(f);
 }
 
 void failures_collect(struct failures *f, struct failures_waiter *waiter)
@@ -434,7 +315,7 @@ struct failure_item *failures_list(
 	uint64_t now = now_ms();
 
 	for (size_t i = 0; i < f->n_peers; i++)
-		room += f->peers[i].known.n;
+		room += f->peers[i].n;
 	items = malloc(room * sizeof(*items));
 	*ret_n = 0;
 	if (!items)
@@ -447,14 +328,14 @@ struct failure_item *failures_list(
 	}
 	for (size_t i = 0; i < f->n_peers; i++) {
 		const struct cluster_member *m = cluster_find(f->deps.cluster, f->peers[i].id);
-		const struct rows *rows = &f->peers[i].known;
+		const struct peer *p = &f->peers[i];
 
-		for (size_t k = 0; m && k < rows->n; k++) {
+		for (size_t k = 0; m && k < p->n; k++) {
 			struct failure_row *row = &items[n].row;
 
-			items[n] = (struct failure_item){.row = rows->all[k], .node = m->name};
-			row->first_age_ms += now - rows->taken.us / 1000;
-			row->last_age_ms += now - rows->taken.us / 1000;
+			items[n] = (struct failure_item){.row = p->rows[k], .node = m->name};
+			row->first_age_ms += now - p->taken.us / 1000;
+			row->last_age_ms += now - p->taken.us / 1000;
 			if (row->last_age_ms >= FAILURE_RECENT_S * 1000)
 				row->recent = 0;
 			row->is_fault &= row->recent > 0;
@@ -477,15 +358,10 @@ const char *failures_missing(const struct failures *f, size_t index, const char 
 
 	for (size_t i = 1; i < cluster_members(cl); i++) {
 		const struct cluster_member *m = cluster_member_at(cl, i);
-		const struct peer *p = find_peer(f, m->id);
-		bool is_silent = p && p->is_missing && cluster_is_live(m);
 
-		if ((is_silent || cluster_is_absent(cl, m, FAILURE_KEPT_S)) && index-- == 0) {
-			*ret_why = is_silent		      ? "did not reply in time"
-				   : m->state == CLUSTER_DEAD ? "is dead"
-							      : "has stopped";
+		*ret_why = survey_lacks(f->survey, m, FAILURE_KEPT_S);
+		if (*ret_why && index-- == 0)
 			return m->name;
-		}
 	}
 	return NULL;
 }
@@ -516,27 +392,29 @@ void failures_tick(struct failures *f, struct file_poller *poller)
 
 struct failures *failures_new(const struct failures_deps *deps)
 {
-	static const struct cluster_hooks hooks = {.message = on_message};
+	static const struct survey_type type = {CLUSTER_MESSAGE_FAILED_REQUESTS,
+		(size_t)FAILURE_KINDS_MAX * FAILURE_ROW_ROOM, on_asked, finish_query};
 	struct failures *f = calloc(1, sizeof(*f));
 
 	if (!f)
 		return NULL;
-	f->timer = evtimer_new(deps->base, on_timer, f);
-	if (!f->timer ||
-		!thread_job_init(&f->reader, deps->base, read_last_stop, on_last_stop_read, f)) {
-		event_free_if(f->timer);
+	if (!thread_job_init(&f->reader, deps->base, read_last_stop, on_last_stop_read, f)) {
+		free(f);
+		return NULL;
+	}
+	f->survey = survey_new(deps->base, deps->cluster, &type, f);
+	if (!f->survey) {
+		thread_job_release(&f->reader);
 		free(f);
 		return NULL;
 	}
 	f->deps = *deps;
-	f->query = randombytes_random();
 	list_init(&f->traps);
 	list_init(&f->waiting);
 	list_init(&f->waiting_for_next);
 	last_stop_init(&f->last_stop, deps->process->config->state_dir);
 	read_last_stop(f);
 	on_last_stop_read(f);
-	cluster_subscribe(deps->cluster, &f->subscriber, &hooks, f);
 	return f;
 }
 
@@ -546,12 +424,8 @@ void failures_free(struct failures *f)
 		return;
 	thread_job_release(&f->reader);
 	last_stop_save(&f->table, f->deps.process, now_ms());
-	for (size_t i = 0; i < f->n_peers; i++) {
-		free(f->peers[i].known.all);
-		free(f->peers[i].arriving.all);
-	}
-	free(f->peers);
+	free_peers(f);
 	json_decref(f->traps_set);
-	event_free(f->timer);
+	survey_free(f->survey);
 	free(f);
 }

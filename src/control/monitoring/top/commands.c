@@ -64,7 +64,7 @@ static void write_text(struct top_result *result, struct textbuf *out)
 			"# the counts are approximate, because there are too many paths or "
 			"clients to keep them all\n");
 	for (size_t i = 0; i < json_array_size(result->missing); i++)
-		textbuf_fmt(out, "# %s did not reply, so its requests are missing\n",
+		textbuf_fmt(out, "# %s is down or did not reply, so its requests are missing\n",
 			json_string_value(json_array_get(result->missing, i)));
 	if (r->n == 0)
 		textbuf_str(out, "no HTTP requests\n");

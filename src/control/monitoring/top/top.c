@@ -131,14 +131,13 @@ static void start(struct top *t)
 
 static bool read_member(struct top *t, const struct cluster_member *m, struct top_report *r)
 {
-	const struct survey_answer *a;
+	const struct survey_answer *a = survey_answer(t->survey, m->id);
 
 	if (m->self)
 		return top_report_read(r, span_of(t->own.bytes, t->own.n));
-	for (size_t i = 0; (a = survey_answer(t->survey, i)); i++)
-		if (a->member == m->id)
-			return top_report_read(r, span_of(a->bytes.buf, a->bytes.len));
-	return m->state != CLUSTER_DEAD;
+	if (survey_lacks(t->survey, m, TOP_WINDOW_MINUTES * 60))
+		return false;
+	return !a || top_report_read(r, span_of(a->bytes.buf, a->bytes.len));
 }
 
 static void finish(struct top *t)

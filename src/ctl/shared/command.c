@@ -40,7 +40,8 @@ static const char usage[] =
 	"\n"
 	"  --key FILE     sign with this key (default: admin.key beside the cluster key)\n"
 	"  --dry-run      only print the changes and check them on every node\n"
-	"  --yes          do not ask before a host or access rule is lost or a change is undone\n"
+	"  --yes          do not ask before a host or access rule is lost or a change is undone;\n"
+	"                 a script needs it to restore a removed user or an old password\n"
 	"  --force        keep the revision even if a host stops working\n"
 	"  --sign-again   make a revision even if nothing changes, to replace an admin key\n"
 	"  --unencrypted  let nodes without tls.key, and so every member, read the revision\n"
@@ -159,18 +160,25 @@ static enum session_result submit(const struct request *q, const struct revision
 									  : SESSION_PREVIEW;
 	struct revision *r = sign(q, &c);
 	enum session_result result;
-	bool is_stale;
+	enum stale stale;
 
 	if (!r)
 		return SESSION_REFUSED;
 	show_changes(q, &c);
-	is_stale = q->dir && stale_warn(q->arena, &q->session, &q->content, &c, q->dir);
+	stale = q->dir ? stale_warn(q->arena, &q->session, &q->content, &c, q->dir) : STALE_NONE;
+	if (stale == STALE_RESTORES_USER && mode == SESSION_APPLY && !q->is_confirmed) {
+		fputs("aegisctl: to restore a removed user or an old password, add --yes\n"
+		      "Nothing changed.\n",
+			stderr);
+		revision_free(r);
+		return SESSION_FAILED;
+	}
 	result = session_apply(&q->session, r, mode);
 	revision_free(r);
 	if (mode != SESSION_PREVIEW || result == SESSION_REFUSED || result == SESSION_FAILED)
 		return result;
-	if ((result != SESSION_DONE || is_stale) &&
-		!question_is_agreed(result == SESSION_LOSES_GUARD || is_stale))
+	if ((result != SESSION_DONE || stale != STALE_NONE) &&
+		!question_is_agreed(result == SESSION_LOSES_GUARD || stale != STALE_NONE))
 		return SESSION_FAILED;
 	/* The nodes remember the preview by its id, and would not check the same revision again. */
 	r = sign(q, &c);

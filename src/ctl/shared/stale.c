@@ -2,11 +2,12 @@
 
 #include "ctl/shared/stale.h"
 
+#include "ctl/conf_tokens.h"
 #include "ctl/shared/draft.h"
 #include "ctl/shared/written.h"
 
 #include <sodium.h>
-#include <sys/stat.h>
+#include <stdio.h>
 
 enum { PAST_MAX = 10 };
 
@@ -15,6 +16,8 @@ struct past {
 	uint64_t times_ms[PAST_MAX];
 	struct revision_content contents[PAST_MAX];
 	size_t n;
+	bool is_loaded;
+	bool is_partial; /* it has revisions, but not the first one */
 };
 
 static void load_past(const struct session *s, struct past *ret)
@@ -24,7 +27,8 @@ static void load_past(const struct session *s, struct past *ret)
 	char hex[2 * REVISION_ID_BYTES + 1];
 
 	quiet.is_quiet = true;
-	while (ret->n < PAST_MAX && !sodium_is_zero(id.bytes, sizeof(id.bytes))) {
+	while (!ret->is_loaded && ret->n < PAST_MAX &&
+		!sodium_is_zero(id.bytes, sizeof(id.bytes))) {
 		struct revision *r = session_fetch(
 			&quiet, sodium_bin2hex(hex, sizeof(hex), id.bytes, sizeof(id.bytes)));
 
@@ -33,9 +37,11 @@ static void load_past(const struct session *s, struct past *ret)
 			!revision_open(r, s->keys, s->n_keys, &ret->contents[ret->n])) {
 			ret->times_ms[ret->n++] = r->header.time_ms;
 			id = r->header.parent;
+			ret->is_partial = !sodium_is_zero(id.bytes, sizeof(id.bytes));
 		}
 		revision_free(r);
 	}
+	ret->is_loaded = true;
 	sodium_memzero(&quiet, sizeof(quiet));
 }
 
@@ -65,54 +71,120 @@ static bool has_line(const struct revision_file *f, struct span line)
 	return false;
 }
 
-/* An outdated users file gets a new time when a user is added to it, so its lines are compared too. */
-static bool restores_user(
-	const struct past *p, const struct revision_file *copy, const struct revision_file *file)
+/* Returns the users file with this path, or for NULL the strings of all `auth.entries` as the lines of one.
+ * Returns NULL if the revision has none. */
+static const struct revision_file *find_users(
+	struct arena *a, const struct revision_content *c, const char *path)
 {
-	for (const char *at = (const char *)file->data.p; *at; at += strspn(at, "\r\n")) {
+	struct conf_tokens tokens = {.rest = c->files[0].data};
+	struct revision_file *file;
+	struct conf_token t;
+	char *text, *end;
+
+	if (path)
+		return revision_find_file(c, path);
+	end = text = arena_alloc(a, tokens.rest.n + 2);
+	while (conf_next_token(&tokens, &t))
+		if (t.kind == CONF_STRING && conf_is_one_of(t.key, " entries ") &&
+			conf_is_one_of(t.section, " auth "))
+			end = stpcpy(mempcpy(end, t.text.p, t.text.n), "\n");
+	file = arena_alloc(a, sizeof(*file));
+	file->data = span_str(text);
+	return text[0] ? file : NULL;
+}
+
+/* Tests whether `file` has a user's line that its newest copy lacks, and an earlier one had. If the file
+ * predates the whole history, the copy that had the line is gone. */
+static bool restores_user(
+	struct arena *a, const struct past *p, const struct revision_file *file, bool predates)
+{
+	const struct revision_file *copies[PAST_MAX];
+	size_t n = 0;
+
+	for (size_t i = 0; i < p->n; i++)
+		if ((copies[n] = find_users(a, &p->contents[i], file->path)))
+			n++;
+	for (const char *at = (const char *)file->data.p; n > 0 && *at; at += strspn(at, "\r\n")) {
 		struct span line = span_of(at, strcspn(at, "\r\n"));
 
 		at += line.n;
-		if (line.n == 0 || line.p[0] == '#' || has_line(copy, line))
+		if (!memchr(line.p, ':', line.n) || line.p[0] == '#' || has_line(copies[0], line))
 			continue;
-		for (size_t i = 1; i < p->n; i++)
-			if (has_line(revision_find_file(&p->contents[i], file->path), line))
+		for (size_t i = 0; i < n; i++)
+			if (predates || has_line(copies[i], line))
 				return true;
 	}
 	return false;
 }
 
-bool stale_warn(struct arena *a, const struct session *s, const struct revision_content *active,
-	const struct revision_content *draft, const char *dir)
+struct check {
+	struct arena *arena;
+	const struct session *session;
+	const struct revision_content *active, *draft;
+	struct past past;
+};
+
+#define RESTORES "brings back a user or a password that a revision has removed"
+
+static enum stale check_file(struct check *c, size_t i, const char *dir)
 {
-	struct past past = {0};
-	bool is_any = false;
+	const struct revision_file *file = &c->draft->files[i];
+	const struct revision_file *copy = revision_find_file(c->active, file->path);
+	const char *path = written_path(c->draft, i), *full;
+	struct past *p = &c->past;
+	bool has_users, restores;
+
+	if (!path || (copy && span_eq(copy->data, file->data)))
+		return STALE_NONE;
+	has_users = draft_is_users_file(c->draft->files[0].data, path);
+	load_past(c->session, p);
+	full = arena_printf(c->arena, "%s%s", path[0] == '/' ? "" : dir, path);
+	restores =
+		has_users && restores_user(c->arena, p, file,
+				     p->is_partial && !draft_is_newer(full, p->times_ms[p->n - 1]));
+	if (!restores && (!copy || draft_is_newer(full, changed_ms(p, copy))))
+		return STALE_NONE;
+	session_print(span_str(arena_printf(c->arena, "warning: %s %s", full,
+			      restores ? RESTORES
+				       : "is older than the active revision's copy, and undoes its "
+					 "changes")),
+		true);
+	session_print(
+		span_str(copy ? arena_printf(c->arena,
+					"; \"aegisctl export --file %s %s\" prints the active "
+					"copy\n",
+					path, c->session->next.name)
+			      : "\n"),
+		true);
+	return restores ? STALE_RESTORES_USER : STALE_UNDOES_CHANGE;
+}
+
+static enum stale check_entries(struct check *c)
+{
+	const struct revision_file *entries = find_users(c->arena, c->draft, NULL);
+
+	if (!entries)
+		return STALE_NONE;
+	load_past(c->session, &c->past);
+	if (!restores_user(c->arena, &c->past, entries, false))
+		return STALE_NONE;
+	fputs("warning: auth.entries " RESTORES "\n", stderr);
+	return STALE_RESTORES_USER;
+}
+
+enum stale stale_warn(struct arena *a, const struct session *s,
+	const struct revision_content *active, const struct revision_content *draft,
+	const char *dir)
+{
+	struct check c = {.arena = a, .session = s, .active = active, .draft = draft};
+	enum stale worst = check_entries(&c);
 
 	for (size_t i = 1; i < draft->n_files; i++) {
-		const struct revision_file *file = &draft->files[i];
-		const struct revision_file *copy = revision_find_file(active, file->path);
-		const char *path = written_path(draft, i), *full, *why;
+		enum stale found = check_file(&c, i, dir);
 
-		if (!path || !copy || span_eq(copy->data, file->data))
-			continue;
-		if (past.n == 0)
-			load_past(s, &past);
-		full = arena_printf(a, "%s%s", path[0] == '/' ? "" : dir, path);
-		if (!draft_is_newer(full, changed_ms(&past, copy)))
-			why = "is older than the active revision's copy, and undoes its changes";
-		else if (draft_is_users_file(draft->files[0].data, path) &&
-			 restores_user(&past, copy, file))
-			why = "brings back a user or a password that a revision has removed";
-		else
-			continue;
-		session_print(span_str(arena_printf(a,
-				      "warning: %s %s; \"aegisctl export --file %s %s\" prints the "
-				      "active copy\n",
-				      full, why, path, s->next.name)),
-			true);
-		is_any = true;
+		worst = found > worst ? found : worst;
 	}
-	while (past.n > 0)
-		revision_content_release(&past.contents[--past.n]);
-	return is_any;
+	while (c.past.n > 0)
+		revision_content_release(&c.past.contents[--c.past.n]);
+	return worst;
 }

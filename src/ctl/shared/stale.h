@@ -5,9 +5,16 @@
 #include "base/arena.h"
 #include "ctl/shared/session.h"
 
-/* Warns about each such file except the main one, and returns whether there is one. `dir` precedes the
- * relative paths. */
-bool stale_warn(struct arena *a, const struct session *s, const struct revision_content *active,
-	const struct revision_content *draft, const char *dir);
+enum stale {
+	STALE_NONE,
+	STALE_UNDOES_CHANGE,
+	STALE_RESTORES_USER, /* or an old password */
+};
+
+/* Warns about each such file, and returns the worst finding. Of the main file, it checks only `auth.entries`.
+ * `dir` precedes the relative paths. */
+enum stale stale_warn(struct arena *a, const struct session *s,
+	const struct revision_content *active, const struct revision_content *draft,
+	const char *dir);
 
 #endif

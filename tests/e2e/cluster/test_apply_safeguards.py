@@ -190,12 +190,13 @@ def test_an_outdated_file_undoes_no_later_change_without_a_warning(operator):
         operator.run("edit", "--force", "web", name, editor="sed -i s/bob/eve/")
     with Terminal(operator, "apply", folder / "web.conf") as terminal:
         assert terminal.asks() and terminal.answer("n\n") == 1
-    assert all(f"warning: {folder / name} is older" in terminal.output for name in ("users", "page", "more.conf"))
+    assert all(f"warning: {folder / name} is older" in terminal.output for name in ("page", "more.conf"))
+    assert f"warning: {folder}/users brings back a user" in terminal.output
 
     operator.write_users("ann", "bob", "cy")
     with Terminal(operator, "apply", "--edited") as terminal:
         assert terminal.asks() and "users brings back a user" in terminal.output and terminal.answer("n\n") == 1
-    assert "brings back a user" in operator.apply(text) and operator.numbers()[0] == 5
+    assert "brings back a user" in operator.apply(text, "--yes") and operator.numbers()[0] == 5
 
     # A later revision that leaves a file alone does not make its edit outdated.
     operator.write_users("ann", "di")

@@ -87,6 +87,7 @@ def test_one_command_protects_a_new_site_on_both_nodes(pair):
     for node in pair.nodes:
         assert (node.get("wiki", user="alice")[0], node.get("wiki", user="bob")[0]) == (401, 200)
         assert "digest differs" not in node.log()
+    pair.must_apply(text, "--yes", files={"users": USERS})  # the other tests use alice
 
 
 def test_a_revision_can_turn_off_outlier_detection(pair):

@@ -11,6 +11,7 @@
 #include "wording/replies.h"
 
 #include <errno.h>
+#include <jansson.h>
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
@@ -261,6 +262,46 @@ enum client_status client_run(const char *socket_path, const char *command, char
 enum client_status client_run_slow(const char *socket_path, const char *command, char **ret_answer)
 {
 	return run(socket_path, command, true, ret_answer);
+}
+
+json_t *client_run_json(const char *socket_path, const char *command)
+{
+	char *text;
+	enum client_status status = client_run(socket_path, command, &text);
+	json_t *json = status == CLIENT_OK ? json_loads(text, 0, NULL) : NULL;
+
+	if (status == CLIENT_REFUSED && text_starts(text, REPLY_UNKNOWN_COMMAND))
+		fputs("aegisctl: the running daemon is too old for this command; run \"aegisctl "
+		      "upgrade\"\n",
+			stderr);
+	else if (status == CLIENT_REFUSED)
+		client_print_refusal(socket_path, text);
+	else if (status == CLIENT_OK && !json)
+		fputs("aegisctl: the daemon's response is incomplete\n", stderr);
+	free(text);
+	return json;
+}
+
+int client_probe(const char *socket_path)
+{
+	int fd = connect_to(socket_path);
+
+	if (fd < 0)
+		return -fd;
+	close(fd);
+	return 0;
+}
+
+/* A link counts as its target only if root made it. Otherwise the daemon could pose as root. */
+bool client_find_owner(const char *socket_path, uid_t *ret_user, gid_t *ret_group)
+{
+	struct stat st;
+
+	if (lstat(socket_path, &st) < 0 || (st.st_uid == 0 && stat(socket_path, &st) < 0))
+		return false;
+	*ret_user = st.st_uid;
+	*ret_group = st.st_gid;
+	return true;
 }
 
 char *client_json_command(const char *command)

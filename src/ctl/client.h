@@ -2,6 +2,9 @@
 #ifndef CTL_CLIENT_H
 #define CTL_CLIENT_H
 
+#include <stdbool.h>
+#include <sys/types.h>
+
 enum client_status {
 	CLIENT_OK,
 	CLIENT_REFUSED = -1,	 /* the response is the daemon's error message */
@@ -20,6 +23,15 @@ enum client_status client_run(const char *socket, const char *command, char **re
 
 /* Does the same for a command that may take longer than CLIENT_WAIT_S. */
 enum client_status client_run_slow(const char *socket, const char *command, char **ret_answer);
+
+/* Runs a command with a JSON response. Returns NULL after printing the error. */
+struct json_t *client_run_json(const char *socket, const char *command);
+
+/* Returns 0 if the socket accepts a connection, or an errno. Prints nothing. */
+int client_probe(const char *socket);
+
+/* Finds the daemon's user and group, which own the socket. Returns false if there is no socket. */
+bool client_find_owner(const char *socket, uid_t *ret_user, gid_t *ret_group);
 
 /* Returns the line that asks for the JSON form of `command`, from malloc(), or NULL. */
 char *client_json_command(const char *command);

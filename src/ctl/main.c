@@ -4,6 +4,7 @@
 #include "base/build.h"
 #include "base/nearest.h"
 #include "ctl/bans.h"
+#include "ctl/certs/command.h"
 #include "ctl/check.h"
 #include "ctl/client.h"
 #include "ctl/cluster/command.h"
@@ -233,7 +234,7 @@ static int pass_on(const char *socket, const char *command)
 /* Prints the response to a reading command as JSON, and refuses other commands. */
 static int pass_on_json(const char *socket, const char *command)
 {
-	static const char *const readers[] = {"show ", "get weight", "explain", "diagnose"};
+	static const char *const readers[] = {"show ", "get ", "explain", "diagnose"};
 	bool reads = false;
 	char *line;
 	int result;
@@ -504,6 +505,8 @@ static int command_help(char *const *words, int n)
 		import_command((char *[]){(char[]){"--help"}}, 1);
 	else if (line && strncmp(line, "cluster", 7) == 0)
 		cluster_command((char *[]){(char[]){"cluster"}, (char[]){"--help"}}, 2);
+	else if (text_eq(words[0], "certs"))
+		certs_command(NULL, (char *[]){words[0], (char[]){"--help"}}, 2);
 	else if (shared_is_command(words[0]))
 		shared_command(NULL, (char *[]){words[0], (char[]){"--help"}}, 2);
 	else if (!line || !help_command(line + strspn(line, " "))) {
@@ -549,6 +552,8 @@ static int run(const struct call *c)
 		return import_command(c->words + 1, c->n - 1);
 	if (strcmp(c->words[0], "cluster") == 0 && !c->json)
 		return cluster_command(c->words, c->n);
+	if (strcmp(c->words[0], "certs") == 0 && c->n > 1 && !c->json)
+		return certs_command(c->socket, c->words, c->n);
 	if (shared_is_command(c->words[0]) && !c->json)
 		return shared_command(c->socket, c->words, c->n);
 	for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {

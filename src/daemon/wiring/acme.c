@@ -1,5 +1,6 @@
 /* Connects the automatic certificates, and writes their metrics. */
 #include "control/security/acme/acme.h"
+#include "control/admin/commands/commands.h"
 #include "control/core/metrics_writer.h"
 #include "control/monitoring/alerts/alerts.h"
 #include "daemon/wiring/subsystem.h"
@@ -70,5 +71,6 @@ const struct subsystem acme_subsystem = {.open = open_acme,
 	.tick = tick,
 	.configure = configure,
 	.problems = report,
+	.commands = chain_commands,
 	.metrics = write_metrics,
 	.free = free_acme};

@@ -13,6 +13,8 @@ extern const struct command_def alerts_commands[], anycast_commands[], bans_comm
 	routes_commands[], server_commands[], sessions_commands[], show_commands[], stat_commands[],
 	trace_commands[], upgrade_commands[], usage_commands[], vip_commands[];
 
+extern const struct command_def chain_commands[], user_files_commands[];
+
 /* Returns whether a listener or a backend has this name. */
 bool command_is_proxy(const struct command *cmd, const char *name);
 

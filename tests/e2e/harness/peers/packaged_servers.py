@@ -79,6 +79,7 @@ def postfix(machine, folder, settings=""):
                                     "local_recipient_maps =\nsmtpd_peername_lookup = no\n"
                                     f"maillog_file = /dev/stdout\n{settings}\n")
     (folder / "master.cf").write_text("25 inet n - n - - smtpd\nproxymap unix - - n - - proxymap\n"
+                                      "tlsmgr unix - - n 1000? 1 tlsmgr\n"
                                       "anvil unix - - n - 1 anvil\npostlog unix-dgram n - n - 1 postlogd\n")
     # The shell stays as process 1, because the master changes its user and would then outlive `unshare`.
     script = ("mount -t tmpfs tmpfs /var/spool/postfix && mount -t tmpfs tmpfs /var/lib/postfix && "

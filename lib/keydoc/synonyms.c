@@ -99,7 +99,7 @@ const struct keydoc_synonym keydoc_synonyms[] = {
 	{"certificates", " chain ca cabundle bundle intermediate intermediates fullchain ", NULL,
 		"append the intermediate certificates to the certificate's file"},
 	{"auth", " username password ", ROUTE "auth.entries",
-		"`htpasswd -nB NAME` prints an entry"},
+		"`aegisctl users add NAME FILE` writes an entry to FILE"},
 	{"auth", " url address copyheaders ", ROUTE "forward_auth", "\"auth\" is for passwords"},
 	{"match", " useragent referer headers ", ROUTE "match.header.regex",
 		"\"value\" in place of \"regex\" compares the whole text"},

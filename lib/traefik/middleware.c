@@ -104,7 +104,8 @@ static const char *basic_auth(struct traefik_object *o, const struct traefik_con
 
 	if (strstr(users, ":{SHA}") || strstr(users, ":$1$"))
 		traefik_fail(o, "users",
-			"SHA-1 and MD5-crypt hashes are not supported; use htpasswd -B");
+			"SHA-1 and MD5-crypt hashes are not supported; use bcrypt, as `aegisctl "
+			"users add` writes it");
 	if (strstr(users, ":$\\x24") || strstr(users, ":\\x24$"))
 		traefik_fail(o, "users", "a hash starts with $$, which only Compose turns into $");
 	if (file[0] && (users[0] || !context->allows_files))

@@ -133,13 +133,12 @@ static const char *why_no_hash(const char *hash)
 		return "the hash is too long";
 	if (hash[0] == '{')
 		return "SHA-1 and plain-text passwords are not supported; set the password again "
-		       "with htpasswd -B";
+		       "with `aegisctl users add`";
 	if (strncmp(hash, "$$", 2) == 0)
 		return "the hash is escaped for Docker Compose; replace each $$ with $";
 	if (!(is_apr1(hash) || is_supported(hash)) || !is_whole(hash))
 		return "expected a complete hash of bcrypt, yescrypt, scrypt, SHA-512 or SHA-256, "
-		       "as "
-		       "htpasswd -B or mkpasswd writes it";
+		       "as `aegisctl users add` writes it";
 	if (is_too_costly(hash))
 		return "the hash's cost is so high that one login would block all others; the "
 		       "limits "
@@ -187,7 +186,7 @@ static void read_lines(struct users *u)
 		if (!wrong && !u->warning[0] && is_apr1(u->all[u->n - 1].hash))
 			snprintf(u->warning, sizeof(u->warning),
 				"line %u: $apr1$ (MD5) hashes are weak; set these passwords again "
-				"with htpasswd -B",
+				"with `aegisctl users add`",
 				number);
 	}
 	if (u->n == 0)
@@ -329,6 +328,12 @@ const char *users_path(const struct users *u)
 size_t users_count(const struct users *u)
 {
 	return u->n;
+}
+
+uint64_t users_modified_ns(const struct users *u)
+{
+	return (uint64_t)u->as_read.st_mtim.tv_sec * 1000000000 +
+	       (uint64_t)u->as_read.st_mtim.tv_nsec;
 }
 
 uint64_t users_digest(const struct users *u)

@@ -33,13 +33,15 @@ static const struct {
 	{{"members", "nodes", "peers", "show members", "show nodes", "show peers", "list members",
 		 "list nodes"},
 		"`aegisctl show cluster` lists the nodes"},
+	{{"list users", "show users"}, "`aegisctl users list` lists the users"},
 	{{"list bans"}, "`aegisctl show bans` lists the bans"},
 	{{"list", "ls", "ps", "sites", "hosts", "servers", "show sites", "show hosts"},
 		"`aegisctl status` lists the listeners and servers, and `aegisctl show routes` the "
 		"sites"},
 	{{"passwd", "password", "htpasswd", "adduser", "useradd"},
-		"`htpasswd -B FILE NAME` sets a password, and the key \"auth\" makes a "
+		"`aegisctl users add NAME` sets a password, and the key \"auth\" makes a "
 		"site ask for it"},
+	{{"deluser", "userdel"}, "`aegisctl users remove NAME` removes a user"},
 	{{"block", "deny"}, "`aegisctl ban ADDRESS` refuses a client"},
 	{{"unblock", "allow"}, "`aegisctl unban ADDRESS` removes a ban"},
 	{{"undo", "revert", "unapply"},

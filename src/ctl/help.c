@@ -79,6 +79,12 @@ static const struct entry {
 	{MORE, "purge certs", "delete the keys of a node without ACME", ""},
 	{MORE, "show tickets", "show the rotation of TLS session ticket keys", "--json"},
 
+	{GROUP, "Users", "", ""},
+	{MAIN, "users add NAME [FILE]", "add a user, or change a password", NULL},
+	{MAIN, "users remove NAME [FILE]", "remove a user", NULL},
+	{MORE, "users list [FILE]", "list the users", NULL},
+	{MORE, "show user-files", "list the user files loaded from this disk", "--json"},
+
 	{GROUP, "Bans", "", ""},
 	{MAIN, "ban NETWORK [for TIME] [REASON]", "ban on every node", "192.0.2.0/24 for 2h spam"},
 	{MAIN, "unban NETWORK", "remove a ban", "192.0.2.0/24"},

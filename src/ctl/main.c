@@ -16,6 +16,7 @@
 #include "ctl/status_data.h"
 #include "ctl/terminal.h"
 #include "ctl/topics/topics.h"
+#include "ctl/users/command.h"
 #include "paths/paths.h"
 #include "wording/replies.h"
 
@@ -505,6 +506,8 @@ static int command_help(char *const *words, int n)
 		import_command((char *[]){(char[]){"--help"}}, 1);
 	else if (line && strncmp(line, "cluster", 7) == 0)
 		cluster_command((char *[]){(char[]){"cluster"}, (char[]){"--help"}}, 2);
+	else if (text_eq(words[0], "users"))
+		users_command(NULL, (char *[]){words[0], (char[]){"--help"}}, 2, false);
 	else if (text_eq(words[0], "certs"))
 		certs_command(NULL, (char *[]){words[0], (char[]){"--help"}}, 2);
 	else if (shared_is_command(words[0]))
@@ -552,6 +555,8 @@ static int run(const struct call *c)
 		return import_command(c->words + 1, c->n - 1);
 	if (strcmp(c->words[0], "cluster") == 0 && !c->json)
 		return cluster_command(c->words, c->n);
+	if (strcmp(c->words[0], "users") == 0)
+		return users_command(c->socket, c->words, c->n, c->json);
 	if (strcmp(c->words[0], "certs") == 0 && c->n > 1 && !c->json)
 		return certs_command(c->socket, c->words, c->n);
 	if (shared_is_command(c->words[0]) && !c->json)

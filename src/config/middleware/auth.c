@@ -14,7 +14,7 @@
 enum { REALM_MAX = 128, ENTRIES_MAX = 256 };
 
 #define REALM_EXPECTED "a string of at most 128 letters, digits and spaces, without quotes"
-#define USERS_EXPECTED "the path of a file of lines USER:HASH, as `htpasswd -B` writes them"
+#define USERS_EXPECTED "the path of a file of lines USER:HASH, as `aegisctl users add` writes them"
 
 static void read_realm(struct config_reader *r, const config_setting_t *s, void *to)
 {

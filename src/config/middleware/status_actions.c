@@ -35,7 +35,8 @@ static const struct config_key keys[] = {
 		.type = CONFIG_OWN,
 		.read = read_users,
 		.required = true,
-		.expected = "the path of a file of lines USER:HASH, as `htpasswd -B` writes them"},
+		.expected = "the path of a file of lines USER:HASH, as `aegisctl users add` writes "
+			    "them"},
 	{.name = "hosts",
 		.type = CONFIG_LIST,
 		.read = read_host,

@@ -175,7 +175,8 @@ static enum session_result submit(const struct request *q, const struct revision
 	}
 	result = session_apply(&q->session, r, mode);
 	revision_free(r);
-	if (mode != SESSION_PREVIEW || result == SESSION_REFUSED || result == SESSION_FAILED)
+	if (mode != SESSION_PREVIEW || result == SESSION_REFUSED || result == SESSION_FAILED ||
+		result == SESSION_CONFLICT)
 		return result;
 	if ((result != SESSION_DONE || stale != STALE_NONE) &&
 		!question_is_agreed(result == SESSION_LOSES_GUARD || stale != STALE_NONE))
@@ -434,6 +435,45 @@ static bool run_edit(struct request *q)
 	return result == SESSION_DONE;
 }
 
+static void release_request(struct request *q)
+{
+	revision_free(q->active);
+	revision_content_release(&q->content);
+	sodium_memzero(&q->session, sizeof(q->session));
+	arena_free(q->arena);
+}
+
+/* The apply is forced, because a host that happens to fail during the test must not bring a user back. */
+static enum session_result try_change(const struct shared_change *c)
+{
+	struct request q = {.is_forced = true, .is_confirmed = true, .arena = arena_new()};
+	enum session_result result = SESSION_FAILED;
+	const struct revision_file *file = NULL;
+	struct span text;
+
+	if (session_open(c->socket, c->name, c->key_file, &q.session) && load_active(&q))
+		file = find_file(&q, &q.content, c->path);
+	if (file && c->edit(c->arg, file->data, &text)) {
+		q.is_unencrypted = was_unencrypted(&q, q.active, &q.content);
+		result = submit_edit(&q, file, text);
+	}
+	release_request(&q);
+	return result;
+}
+
+bool shared_change_users(const struct shared_change *c)
+{
+	enum { ATTEMPTS = 20, PAUSE_US = 400000 };
+	enum session_result result = try_change(c);
+
+	for (int i = 1; result == SESSION_CONFLICT && i < ATTEMPTS; i++) {
+		fputs("Trying again.\n", stderr);
+		usleep(PAUSE_US + randombytes_uniform(PAUSE_US));
+		result = try_change(c);
+	}
+	return result == SESSION_DONE;
+}
+
 static bool print_file(struct span text)
 {
 	if (isatty(STDOUT_FILENO))
@@ -615,9 +655,6 @@ int shared_command(const char *socket, char *const *words, int n)
 			 : EXIT_FAILURE;
 	if (form->run == run_edit && name && !q.argument && !q.session.next.name[0])
 		suggest_file(socket, name);
-	revision_free(q.active);
-	revision_content_release(&q.content);
-	sodium_memzero(&q.session, sizeof(q.session));
-	arena_free(q.arena);
+	release_request(&q);
 	return status;
 }

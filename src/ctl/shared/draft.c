@@ -53,7 +53,7 @@ bool draft_check_file(const struct revision_file *file)
 
 /* --- the files that a configuration names --- */
 
-static bool names_users(const struct conf_token *t)
+bool draft_names_users(const struct conf_token *t)
 {
 	return t->kind == CONF_STRING && conf_is_one_of(t->key, " users ") &&
 	       conf_is_one_of(t->section, " auth actions ");
@@ -93,7 +93,7 @@ bool draft_is_users_file(struct span configuration, const char *path)
 	struct conf_token t;
 
 	while (conf_next_token(&tokens, &t))
-		if (names_users(&t) && path_of(t.text, named) && strcmp(named, path) == 0)
+		if (draft_names_users(&t) && path_of(t.text, named) && strcmp(named, path) == 0)
 			return true;
 	return false;
 }
@@ -273,7 +273,7 @@ bool collection_read_text(struct collection *c, struct text *t)
 		c->has_settings |= token.kind != CONF_COMMENT && !directive;
 		if (directive)
 			ok = includes_expand(c, t, directive);
-		else if (names_users(&token) || names_page(&token))
+		else if (draft_names_users(&token) || names_page(&token))
 			ok = add_named(c, t, token.text);
 		else if (t->includer && is_open_comment(t, &token))
 			ok = collection_refuse(t, "the comment is never closed; expected \"*/\"");

@@ -3,6 +3,7 @@
 #define CTL_SHARED_DRAFT_H
 
 #include "base/arena.h"
+#include "ctl/conf_tokens.h"
 #include "revision/revision.h"
 
 /* Where the included files, users files and error pages come from. */
@@ -34,6 +35,9 @@ bool draft_collect(struct arena *a, struct revision_file configuration,
 
 /* Refuses a file that has a private key. */
 bool draft_check_file(const struct revision_file *file);
+
+/* Tests whether a token is the path of a users file. */
+bool draft_names_users(const struct conf_token *t);
 
 /* Returns whether the configuration names this path as a users file. */
 bool draft_is_users_file(struct span configuration, const char *path);

@@ -2,109 +2,41 @@
 
 #include "ctl/shared/key_settings.h"
 
-#include "base/arena.h"
-#include "base/textfile.h"
-#include "ctl/conf_tokens.h"
-#include "revision/revision.h"
-#include "textbuf/textbuf.h"
+#include "ctl/conf_files.h"
 
-#include <glob.h>
 #include <stdio.h>
-
-enum { DEPTH_MAX = 10, FILES_MAX = 10000 }; /* as in the daemon */
 
 struct reading {
 	key_settings_accept_fn *accept;
 	void *arg;
 	struct key_settings *settings;
-	struct arena *arena;
-	struct conf_tokens tokens; /* continues through the files, which may begin inside a group */
-	struct textbuf joined;
-	struct stat open[DEPTH_MAX + 1];
-	unsigned depth, n_files;
 };
 
-static void read_file(struct reading *r, const char *path);
-
-static const char *beside(struct reading *r, const char *file, struct span name)
+static bool accepts(void *arg, const char *path)
 {
-	int n = name.n > 0 && name.p[0] == '/' ? 0 : (int)(strrchr(file, '/') + 1 - file);
+	const struct reading *r = arg;
 
-	return arena_printf(r->arena, "%.*s%.*s", n, file, (int)name.n, (const char *)name.p);
+	return r->accept(r->arg, path);
 }
 
-static void include(struct reading *r, const char *pattern)
+static void take_path(void *arg, const struct conf_token *t, const char *path)
 {
-	struct span rest = r->tokens.rest;
-	glob_t found = {0};
+	struct key_settings *s = ((struct reading *)arg)->settings;
 
-	if (glob(pattern, GLOB_NOCHECK, NULL, &found) == 0)
-		for (size_t i = 0; i < found.gl_pathc; i++)
-			if (!text_ends(found.gl_pathv[i], "~"))
-				read_file(r, found.gl_pathv[i]);
-	globfree(&found);
-	r->tokens.rest = rest;
-}
-
-static void read_text(struct reading *r, const char *path, struct span text)
-{
-	const uint8_t *copied = text.p;
-	struct conf_token t, name;
-
-	r->tokens.rest = text;
-	while (conf_next_token(&r->tokens, &t)) {
-		if (t.kind == CONF_WORD && conf_is_one_of(t.text, " include ") &&
-			conf_next_token(&r->tokens, &name) && name.kind == CONF_STRING) {
-			textbuf_span(&r->joined, span_of(copied, (size_t)(t.text.p - copied)));
-			copied = r->tokens.rest.p;
-			include(r, beside(r, path, name.text));
-		} else if (t.kind == CONF_STRING && conf_is_one_of(t.section, " cluster ") &&
-			   conf_is_one_of(t.key, " keys tls_keys ")) {
-			snprintf(conf_is_one_of(t.key, " keys ") ? r->settings->keys
-								 : r->settings->tls_keys,
-				PATH_MAX, "%s", beside(r, path, t.text));
-		}
-	}
-	textbuf_span(&r->joined, span_of(copied, (size_t)(span_end(text) - copied)));
-	textbuf_char(&r->joined, '\n');
-}
-
-static bool is_being_read(const struct reading *r, const struct stat *file)
-{
-	for (unsigned i = 0; i < r->depth; i++)
-		if (r->open[i].st_dev == file->st_dev && r->open[i].st_ino == file->st_ino)
-			return true;
-	return false;
-}
-
-static void read_file(struct reading *r, const char *path)
-{
-	struct textfile f;
-
-	if (r->depth > DEPTH_MAX || ++r->n_files > FILES_MAX ||
-		r->joined.len > REVISION_CONTENT_MAX || !r->accept(r->arg, path) ||
-		textfile_read(path, REVISION_CONTENT_MAX, TEXTFILE_NORMALIZE, &f) != 0)
-		return;
-	if (!is_being_read(r, &f.stat)) {
-		r->open[r->depth++] = f.stat;
-		read_text(r, path, span_str(arena_strdup(r->arena, f.text)));
-		r->depth--;
-	}
-	textfile_release(&f);
+	if (conf_is_one_of(t->section, " cluster ") && conf_is_one_of(t->key, " keys tls_keys "))
+		snprintf(conf_is_one_of(t->key, " keys ") ? s->keys : s->tls_keys, PATH_MAX, "%s",
+			path);
 }
 
 bool key_settings_read(
 	const char *path, key_settings_accept_fn *accept, void *arg, struct key_settings *settings)
 {
-	struct reading r = {
-		.accept = accept, .arg = arg, .settings = settings, .arena = arena_new()};
+	struct reading r = {accept, arg, settings};
+	struct textbuf joined =
+		conf_files_read(path, &(struct conf_visitor){accepts, take_path, &r});
 
-	if (path[0] == '/')
-		read_file(&r, path);
-	admin_list_read(
-		span_of(r.joined.buf, r.joined.failed ? 0 : r.joined.len), &settings->admins);
+	admin_list_read(span_of(joined.buf, joined.failed ? 0 : joined.len), &settings->admins);
 	settings->admins.setting = (struct span){0};
-	textbuf_release(&r.joined);
-	arena_free(r.arena);
+	textbuf_release(&joined);
 	return settings->admins.n > 0;
 }

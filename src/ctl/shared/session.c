@@ -439,6 +439,8 @@ enum session_result session_apply(
 			stderr);
 	if (strcmp(result, is_dry_run ? "valid" : "active") == 0)
 		return mode == SESSION_PREVIEW ? preview : SESSION_DONE;
+	if (text_eq(result, "conflict"))
+		return SESSION_CONFLICT;
 	return text_eq(result, "refused") || text_eq(result, "rolled_back") ? SESSION_REFUSED
 									    : SESSION_FAILED;
 }

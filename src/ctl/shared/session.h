@@ -59,6 +59,7 @@ enum session_result {
 	SESSION_DONE,
 	SESSION_REFUSED,
 	SESSION_FAILED,
+	SESSION_CONFLICT, /* another apply came first */
 	SESSION_LOSES_HOST,
 	SESSION_LOSES_GUARD
 };

@@ -1,4 +1,5 @@
 /* Connects the sticky cookie secrets and the user files. */
+#include "control/admin/commands/commands.h"
 #include "control/lifecycle/handoff_state.h"
 #include "control/security/secrets/sticky_secrets.h"
 #include "control/security/secrets/user_files.h"
@@ -38,4 +39,5 @@ const struct subsystem user_files_subsystem = {.open = open_user_files,
 	.tick = tick,
 	.configure = configure,
 	.problems = report,
+	.commands = user_files_commands,
 	.free = free_user_files};

@@ -65,7 +65,7 @@ GUESSES = {
     "check": ["aegislb -c", "diagnose"], "test a.example": ["aegislb -c", "diagnose"], "list": ["show routes"],
     "list certs": ["show certs"], "certificates": ["show certs"], "show config": ["--print-config"],
     "unblock 192.0.2.7": ["unban"], "unleave": ["rejoin"], "unapply": ["rollback"], "join": ["cluster join"],
-    "passwd bob": ["htpasswd -B"], "enable sever web/a": ['did you mean "enable server"']}
+    "passwd bob": ["users add"], "enable sever web/a": ['did you mean "enable server"']}
 OPPOSITES = {"undrain": "drain", "udrain": "drain", "unmaint": "maint", "demaint": "maint", "unready": "ready",
              "uban": "ban", "unforget": "forget", "unleave": "leave", "unapply": "apply", "degrade": "upgrade",
              "unset weight": "set weight"}

@@ -78,7 +78,7 @@ Test(users, errors_name_their_line)
 	cr_expect_str_eq(refusal(":" BCRYPT "\n"), "line 1: expected USER:HASH");
 	cr_expect(strstr(refusal("a:$apr1$x$y\n"), "line 1: expected a complete hash"));
 	cr_expect(strstr(refusal("a:$$apr1$$x$$y\n"), "replace each $$ with $"));
-	cr_expect(strstr(refusal("a:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=\n"), "htpasswd -B"));
+	cr_expect(strstr(refusal("a:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=\n"), "users add"));
 	cr_expect(strstr(refusal("a:secret\n"), "line 1: expected a complete hash"));
 	cr_expect(
 		strstr(refusal("a:$1$salt$ez2vlPGdaLYkJam5pWs/Y1\n"), "expected a complete hash"));

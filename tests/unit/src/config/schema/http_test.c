@@ -304,13 +304,15 @@ Test(config_http, auth_needs_a_valid_users_file)
 		"t.conf:1: listeners[0].routes[0].auth.realm: found \"a\"b\"; expected a string of "
 		"at most 128 letters, digits and spaces, without quotes\n"
 		"t.conf:1: listeners[0].routes[0].auth.users: missing; expected the path of a file "
-		"of lines USER:HASH, as `htpasswd -B` writes them\n"
+		"of lines USER:HASH, as `aegisctl users add` writes them\n"
 		"t.conf:2: listeners[0].routes[1].auth.users: found \"/proc/self/cwd/weak\": line "
 		"1: SHA-1 and plain-text passwords are not supported; set the password again with "
-		"htpasswd -B; expected the path of a file of lines USER:HASH, as `htpasswd -B` "
+		"`aegisctl users add`; expected the path of a file of lines USER:HASH, as "
+		"`aegisctl users add` "
 		"writes them\n"
 		"t.conf:3: listeners[0].routes[2].auth.users: found \"/nonexistent\": No such file "
-		"or directory; expected the path of a file of lines USER:HASH, as `htpasswd -B` "
+		"or directory; expected the path of a file of lines USER:HASH, as `aegisctl users "
+		"add` "
 		"writes them");
 }
 

@@ -26,7 +26,7 @@ struct users {
 	uint64_t digest;
 	struct stat as_read;
 	struct mono read_at;
-	bool is_missing;
+	bool is_missing, has_text;
 	char warning[USERS_WHY_MAX], problem[USERS_WHY_MAX];
 };
 
@@ -178,6 +178,7 @@ static void read_lines(struct users *u)
 
 		next = line + n + (line[n] == '\n');
 		line[n] = '\0';
+		u->has_text |= line[0] != '\0';
 		if (!line[0] || line[0] == '#')
 			continue;
 		wrong = add_user(u, line);
@@ -323,6 +324,11 @@ void users_drop(struct users *u)
 const char *users_path(const struct users *u)
 {
 	return u->path;
+}
+
+bool users_file_is_empty(const struct users *u)
+{
+	return !u->has_text;
 }
 
 size_t users_count(const struct users *u)

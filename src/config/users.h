@@ -32,6 +32,7 @@ void users_drop(struct users *u);
 
 const char *users_path(const struct users *u);
 size_t users_count(const struct users *u);
+bool users_file_is_empty(const struct users *u);   /* it has not even a comment */
 uint64_t users_modified_ns(const struct users *u); /* the file's time when it was read */
 
 /* Returns a digest of the names and hashes. It does not help to guess a password, because it hides

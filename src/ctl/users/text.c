@@ -7,6 +7,9 @@
 
 enum { USERS_MAX = 10000, NAME_BYTES_MAX = 255 }; /* as in the daemon */
 
+/* The daemon takes an empty file for one that is being rewritten, and would leave the last user's WebSockets open. */
+#define NO_USERS "# The users of aegislb\n"
+
 bool users_text_next(struct arena *a, struct span *rest, struct users_line *ret)
 {
 	size_t n = 0, end;
@@ -45,7 +48,7 @@ const char *users_text_change(
 	struct arena *a, struct span old, struct users_change *c, struct span *ret)
 {
 	size_t room = old.n + strlen(c->name) + (c->hash ? strlen(c->hash) : 0);
-	char *text = arena_alloc(a, room + sizeof("\r\n:\r\n")), *out = text;
+	char *text = arena_alloc(a, room + sizeof(NO_USERS "\r\n:\r\n")), *out = text;
 	bool has_text = false, has_hash = false;
 	struct span ending = span_str("\n");
 	struct users_line line;
@@ -75,6 +78,8 @@ const char *users_text_change(
 		out = put(put_user(out, c, ""), ending);
 		c->n_users++;
 	}
+	if (c->n_users == 0 && !memchr(text, '#', (size_t)(out - text)))
+		out = put(out, span_str(NO_USERS));
 	*ret = span_of(text, (size_t)(out - text));
 	return c->hash && (ret->n > USERS_TEXT_MAX || c->n_users > USERS_MAX)
 		       ? "would exceed the limit of 10000 users or 1 MiB"

@@ -61,7 +61,7 @@ static bool is_removed(struct login_watch *w)
 	const struct users *users = auth ? login_users(loop, auth) : NULL;
 	struct mono seen;
 
-	if (!users || users_problem(users) || users_count(users) == 0 ||
+	if (!users || users_problem(users) || users_file_is_empty(users) ||
 		users_hash(users, http_exchange_user(w->x))) {
 		w->missing_since.us = 0;
 		return false;

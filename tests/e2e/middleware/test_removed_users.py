@@ -3,11 +3,13 @@
 import base64
 import contextlib
 import json
+import subprocess
 import time
 
 import pytest
 
-from harness.lab import wait_until
+from harness.actors import AEGISCTL
+from harness.lab import SLOW, wait_until
 from harness.labs import h3_lab
 from harness.labs.cluster.forward_lab import A, B, Handler, forward_labs, route, routes
 from harness.labs.cluster.shared_lab import USERS, Cluster, site, web
@@ -168,3 +170,13 @@ def test_an_apply_that_removes_a_user_closes_his_websocket(tmp_path):
             time.sleep(1.5)
             alice.sendall(b"still open\n")
             assert alice.recv(100) == b"still open\n"
+
+
+def test_removing_the_last_user_by_command_closes_his_stream(labs, tmp_path):
+    file = tmp_path / "users"
+    file.write_text(f"bob:{HASH}\n")
+    with Streams(labs, f'auth = {{ users = "{file}"; }};') as streams:
+        node = streams.lab.start().nodes[0]
+        wait_for_end = streams.open("bob", A, 1)
+        subprocess.run([AEGISCTL, "-s", node.socket, "users", "remove", "bob"], check=True, timeout=60 * SLOW)
+        wait_for_end()

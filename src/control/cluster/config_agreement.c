@@ -32,7 +32,7 @@ const char *cluster_role_name(enum cluster_role role)
 	return names[role];
 }
 
-static enum cluster_role role_of(const struct cluster_member *m)
+enum cluster_role cluster_role_of(const struct cluster_member *m)
 {
 	if (m->balancer)
 		return CLUSTER_ROLE_BALANCER;
@@ -42,7 +42,7 @@ static enum cluster_role role_of(const struct cluster_member *m)
 
 static bool counts(const struct cluster_member *m, enum cluster_role role)
 {
-	return m->has_digest && role_of(m) == role && cluster_is_live(m);
+	return m->has_digest && cluster_role_of(m) == role && cluster_is_live(m);
 }
 
 /* Tests whether routing by host makes up for the differences between backend nodes. */
@@ -215,7 +215,7 @@ static void check_role(
 	struct cluster_agreement a;
 
 	cluster_agreement(cl, role, &a);
-	if (role == role_of(cluster_member_at(cl, 0)))
+	if (role == cluster_role_of(cluster_member_at(cl, 0)))
 		cluster_sections_offer(cl, a.digests > 1);
 	if (a.is_incomplete || strcmp(a.text, logged) == 0)
 		return;

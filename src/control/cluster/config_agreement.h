@@ -32,6 +32,8 @@ bool cluster_lacks_shared(struct cluster *cl, uint64_t id);
 /* Returns the role's plural name, such as "balancers". */
 const char *cluster_role_name(enum cluster_role role);
 
+enum cluster_role cluster_role_of(const struct cluster_member *m);
+
 void cluster_agreement(struct cluster *cl, enum cluster_role role, struct cluster_agreement *ret);
 
 /* Logs each role's result if it differs from the one remembered in `logged`, and offers this node's

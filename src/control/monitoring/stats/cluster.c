@@ -223,10 +223,21 @@ static json_t *json_rtt(const struct cluster_member *m)
 	return m->rtt_us < 0 ? json_null() : json_real((double)m->rtt_us / 1000);
 }
 
-/* A standalone node is a balancer, with or without VIPs. */
+/* A standalone node is a balancer. So are the nodes that pass TLS through, unless the cluster has VIPs. */
 static const char *role_name(const struct subsystems *deps, const struct cluster_member *m)
 {
-	return m->balancer || !cluster_enabled(deps->cluster) ? "balancer" : "backend";
+	bool passes = cluster_role_of(m) == CLUSTER_ROLE_PASSTHROUGH;
+
+	for (size_t i = 0; passes && i < cluster_members(deps->cluster); i++)
+		passes = !cluster_member_at(deps->cluster, i)->balancer;
+	return passes || m->balancer || !cluster_enabled(deps->cluster) ? "balancer" : "backend";
+}
+
+/* Tests whether a member should have this node's configuration, and has another. */
+static bool differs_from_self(const struct cluster_member *m, const struct cluster_member *self)
+{
+	return cluster_is_live(m) && m->has_digest && cluster_role_of(m) == cluster_role_of(self) &&
+	       m->config_digest != self->config_digest;
 }
 
 static json_t *json_hex(bool is_known, uint64_t value)
@@ -244,22 +255,27 @@ static json_t *json_addr(const struct cluster_member *m)
 	return m->addr.family == AF_UNSPEC ? json_null() : json_string(addr_format(&m->addr, text));
 }
 
-static json_t *json_member(const struct subsystems *deps, const struct cluster_member *m)
+static json_t *json_member(
+	const struct subsystems *deps, const struct cluster_member *m, bool has_mismatch)
 {
-	return json_pack("{s:s,s:o,s:s,s:s,s:I,s:o,s:o,s:s,s:o,s:o}", "name", m->name, "address",
-		json_addr(m), "role", role_name(deps, m), "state", cluster_state_name(m->state),
-		"incarnation", (json_int_t)m->incarnation, "since", json_time(m->since_wall_us),
-		"rtt_ms", json_rtt(m), "version", m->version, "config_digest",
-		json_hex(m->has_digest, m->config_digest), "id", json_hex(true, m->id));
+	bool differs = has_mismatch && differs_from_self(m, cluster_member_at(deps->cluster, 0));
+
+	return json_pack("{s:s,s:o,s:s,s:s,s:I,s:o,s:o,s:s,s:o,s:o,s:o*}", "name", m->name,
+		"address", json_addr(m), "role", role_name(deps, m), "state",
+		cluster_state_name(m->state), "incarnation", (json_int_t)m->incarnation, "since",
+		json_time(m->since_wall_us), "rtt_ms", json_rtt(m), "version", m->version,
+		"config_digest", json_hex(m->has_digest, m->config_digest), "id",
+		json_hex(true, m->id), "config_differs", differs ? json_true() : NULL);
 }
 
-static json_t *json_members(const struct subsystems *deps)
+static json_t *json_members(const struct subsystems *deps, bool has_mismatch)
 {
 	json_t *array = json_array();
 
 	for (size_t i = 0; array && i < cluster_members(deps->cluster); i++)
-		if (json_array_append_new(
-			    array, json_member(deps, cluster_member_at(deps->cluster, i))) < 0) {
+		if (json_array_append_new(array,
+			    json_member(deps, cluster_member_at(deps->cluster, i), has_mismatch)) <
+			0) {
 			json_decref(array);
 			return NULL;
 		}
@@ -351,11 +367,16 @@ static json_t *json_vips(const struct subsystems *deps)
 
 json_t *cluster_json_and_warnings(const struct subsystems *deps, struct cluster_warnings *ret)
 {
+	struct cluster_agreement own = {0};
+
 	collect_warnings(deps, ret);
+	if (cluster_enabled(deps->cluster) && cluster_members(deps->cluster) > 1)
+		cluster_agreement(
+			deps->cluster, cluster_role_of(cluster_member_at(deps->cluster, 0)), &own);
 	return json_pack("{s:s,s:s?,s:o,s:o,s:o,s:o,s:o,s:o*}", "node", deps->process->config->node,
 		"cluster", deps->process->config->cluster.name, "cluster_id",
 		json_hex(cluster_enabled(deps->cluster), cluster_identity(deps->cluster)),
-		"members", json_members(deps), "vips", json_vips(deps), "quorum",
+		"members", json_members(deps, own.digests > 1), "vips", json_vips(deps), "quorum",
 		deps->vip ? vip_quorum_json(deps->vip) : json_quorum_seen(deps), "warnings",
 		json_warnings(ret), "mirroring", mirror_json(deps->mirror));
 }

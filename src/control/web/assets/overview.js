@@ -10,8 +10,6 @@ import {table} from "./table.js";
 import {topologyCard} from "./topology.js";
 
 function members({cluster: name, node, members: rows, vips, quorum}) {
-    const self = rows.find(member => member.name === node) || {};
-    const differs = m => m.role === self.role && m.config_digest && m.config_digest !== self.config_digest;
     const owned = m => vips.filter(vip => vip.owner === m.name);
     const votes = `${quorum.met ? "quorum" : "no quorum"}, ${quorum.alive} of ${quorum.voters} voters alive`;
     return table({title: "Cluster", note: joined(name, quorum.voters > 0 && votes), rows: worstFirst(rows, memberTone),
@@ -20,7 +18,7 @@ function members({cluster: name, node, members: rows, vips, quorum}) {
             {label: "State", class: "state", pill: m => [m.state, memberTone(m)], small: m => m.since && `for ${age(m.since)}`},
             {label: "VIPs", class: "wide", text: m => joined(...owned(m).map(vip => vip.address)),
                 small: m => joined(...owned(m).map(vip => `on ${vip.interface} for ${age(vip.since)}`))},
-            {label: "Version", class: "version", text: m => m.version, small: m => differs(m) && "configuration differs"},
+            {label: "Version", class: "version", text: m => m.version, small: m => m.config_differs && "configuration differs"},
             number("Round trip", m => m.name === node ? "this node" : m.rtt_ms && m.state === "alive" ? milliseconds(m.rtt_ms) : "–"),
         ]});
 }

@@ -31,6 +31,9 @@ export const outcome = ({status, key}, n) => /^cors\./.test(key) ? `${plural(n, 
     : status >= 400 ? `${plural(n, "request")} got ${status}`
         : status >= 200 ? `${plural(n, "response")} broke off` : `${plural(n, "connection")} failed`;
 
+// Returns the failures in one list for each cause, the most frequent first.
+export const byCause = failures => [...groupBy(failures, ({text}) => [text]).values()].sort((a, b) => recentSum(b) - recentSum(a));
+
 // Names the status only if all of the failures have the same.
 export const failureSummary = failures => failures.every(({status}) => status === failures[0].status)
     ? outcome(failures[0], recentSum(failures)) : `${plural(recentSum(failures), "request")} failed`;

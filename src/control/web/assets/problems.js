@@ -3,13 +3,13 @@
 import {breakable, byId, html, message, pill, setText, update, viewUrl} from "./dom.js";
 import {SEVERITIES, mergedFaults} from "./faults.js";
 import {count, plural} from "./format.js";
-import {failureSubject, failureSummary, hostProblems, remedy} from "./hosts.js";
+import {byCause, failureSubject, failureSummary, hostProblems, remedy} from "./hosts.js";
 import {writtenName, writtenServer, writtenText} from "./names.js";
 import {isNamedAfter} from "./sites.js";
 
 const SHOWN = 4;
 const TONES = {critical: "bad", warning: "warn", notice: "plain"};
-const VIEWS = [[/_(errors|slow)$/, "responses"], [/^(server|backend)_/, "servers"], [/^(certificate|acme|renewal)/, "certificates"]];
+const VIEWS = [[/_(errors|slow)$/, "responses"], [/^(server|backend)_/, "servers"], [/^((member_)?certificate|acme|renewal)/, "certificates"]];
 const ICONS = {good: ["#1a8f4f", "M5 8l2 2 4-4.5"], warn: ["#c77c00", "M8 4v4M8 11v.1"], bad: ["#d12f25", "M5.5 5l5 5m0-5l-5 5"]};
 let isExpanded = false;
 
@@ -31,12 +31,19 @@ function statement({kind, subject, text}) {
         ...message(`: ${rest}`)];
 }
 
-// Gives the most frequent cause, and its nodes unless that is only `self`.
-function failureStatement(failures, self) {
-    const [first] = failures, subject = failureSubject(first);
-    const nodes = [...new Set(failures.filter(({text}) => text === first.text).map(({node}) => node))].sort().join(", ");
-    return [html("a", {href: viewUrl("failures", subject)}, writtenName(subject)),
-        ...message(`: ${failureSummary(failures)} in the last 5 minutes: ${first.text}${nodes === self ? "" : ` (on ${nodes})`}`)];
+// Takes failures with one cause, and names their nodes unless that is only `self`.
+function causeStatement(failures, self) {
+    const nodes = [...new Set(failures.map(({node}) => node))].sort().join(", ");
+    return `${failureSummary(failures)} in the last 5 minutes: ${failures[0].text}${nodes === self ? "" : ` (on ${nodes})`}`;
+}
+
+// The line has the most frequent cause, and a note counts the others.
+function failureParts(failures, self) {
+    const [main, ...others] = byCause(failures), subject = failureSubject(main[0]), href = viewUrl("failures", subject);
+    const causes = others.length === 1 ? "another cause" : `${count(others.length)} other causes`;
+    return {line: [html("a", {href}, writtenName(subject)), ...message(`: ${causeStatement(main, self)}`)], others: [],
+        effects: [message(remedy(main[0])),
+            others.length > 0 && html("a", {href}, `${failureSummary(others.flat())} for ${causes}`)].filter(Boolean)};
 }
 
 // Leaves out the host and the number of failures if the line about `cause` has them.
@@ -44,14 +51,15 @@ function failureLink(failures, cause) {
     const hosts = [...new Set(failures.map(failureSubject))], host = hosts.length === 1 && hosts[0];
     const isNamed = host && (cause.subject === host || isNamedAfter(cause.subject.split("/")[0], host));
     const prefix = isNamed ? "" : `${writtenName(host) || plural(hosts.length, "host")}: `;
+    const causes = byCause(failures).length, total = `${failureSummary(failures)} in the last 5 minutes`;
     return html("a", {href: viewUrl("failures", host)},
-        prefix + (cause.kind.endsWith("_errors") ? "see the failures" : `${failureSummary(failures)} in the last 5 minutes`));
+        prefix + (cause.kind.endsWith("_errors") ? "see the failures" : causes > 1 ? `${total}, for ${count(causes)} different causes` : total));
 }
 
 // Returns a fault's first line, its effects on the same subject, and its problems with other subjects.
 function partsOf({problems: [cause, ...rest], failures}, self) {
     if (!cause)
-        return {line: failureStatement(failures, self), effects: [message(remedy(failures[0]))], others: []};
+        return failureParts(failures, self);
     const [owner] = cause.subject.split("/"), isEffect = ({kind, subject}) => kind !== cause.kind && [owner, cause.subject].includes(subject);
     return {line: statement(cause), others: rest.filter(problem => !isEffect(problem)),
         effects: [...rest.filter(isEffect).map(({text}) => message(text)), failures.length > 0 && failureLink(failures, cause)].filter(Boolean)};

@@ -21,7 +21,7 @@ layers='
 
 	control/monitoring/problem_sources
 	control/monitoring/stats control/monitoring/traffic
-	control/monitoring/broken_hosts
+	control/monitoring/broken_hosts control/monitoring/member_reports
 	control/monitoring/site_test
 	control/monitoring/access_log control/monitoring/failures control/monitoring/alerts control/monitoring/top
 

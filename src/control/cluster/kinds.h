@@ -14,6 +14,7 @@
 	ROW(CLUSTER_RECORD_CLAIMS, 2, 1)	/* the VIPs held, with their terms */              \
 	ROW(CLUSTER_RECORD_VIPS, 3, 1)		/* the VIPs configured: vip_remote.h */            \
 	ROW(CLUSTER_RECORD_LIMITS, 4, 9)	/* rate limit usage: lib/ratelimit/usage.h */      \
+	ROW(CLUSTER_RECORD_REPORT, 13, 1)	/* announces monitoring/member_reports/format.h */ \
 	ROW(CLUSTER_RECORD_HEALTH, 16, 240)	/* check results */                                \
 	ROW(CLUSTER_RECORD_ACME, 256, 1)	/* announces the manifest: acme/format.h */        \
 	ROW(CLUSTER_RECORD_HEALTH_BODY, 257, 1) /* announces the remaining check results */        \
@@ -37,6 +38,7 @@
 	ROW(CLUSTER_MESSAGE_SERVICES, 18)	/* document transfer */                            \
 	ROW(CLUSTER_MESSAGE_RUNNING, 19)	/* empty; each second with CLUSTER_FLAG_REMOVED */ \
 	ROW(CLUSTER_MESSAGE_SECTIONS, 20)	/* document transfer */                            \
+	ROW(CLUSTER_MESSAGE_REPORT, 21)		/* document transfer */                            \
 	ROW(CLUSTER_MESSAGE_ACME, 24)		/* document transfer */                            \
 	ROW(CLUSTER_MESSAGE_MIRROR, 32)		/* lib/mirror/message.h */                         \
 	ROW(CLUSTER_MESSAGE_TRAFFIC, 40)	/* monitoring/traffic/format.h */                  \

@@ -50,6 +50,7 @@
 	ROW(readiness) \
 	ROW(outliers) \
 	ROW(broken_hosts) \
+	ROW(member_reports) \
 	/* From here on, changes to servers reach the rows above. */ \
 	ROW(server_events) \
 	/* A second instance must fail on the status socket before it can remove the first one's VIPs. */ \

@@ -138,7 +138,8 @@ VARIABLE = [r"\d{4}-\d\d-\d\dT[\d:.]+Z", r"\d\d/\w{3}/\d{4}:[\d:.]+", r"(?<![\d.
             r"(?<=pid )\d+", r"(?<=since_s=)\d+"]
 
 # For each command, a pattern for the lines that this version has corrected. Empty it after a release.
-CORRECTED = {"diagnose": r"listener sni, host unknown|(did not start|without) TLS.* on listener sni"}
+CORRECTED = {"diagnose": r"listener sni, host unknown|(did not start|without) TLS.* on listener sni",
+             "show routes": r"everyone \(passthrough\)"}
 
 
 class ScriptedNode(Node):

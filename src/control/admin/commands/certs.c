@@ -1,5 +1,5 @@
 /* Shows certificates and session ticket keys, without any secret, and renews or deletes automatic certificates. */
-#include "control/admin/commands/commands.h"
+#include "control/admin/commands/certs.h"
 
 #include "base/hostname.h"
 #include "control/admin/commands/certs_acme.h"
@@ -45,7 +45,7 @@ static void write_row(struct command *cmd, const struct row *row)
 	}
 }
 
-static json_t *row_json(const struct command *cmd, const struct row *row)
+static json_t *row_json(const struct acme *acme, const struct row *row)
 {
 	const struct cert *cert = row->cert;
 	char from[LOG_TIME_MAX], until[LOG_TIME_MAX];
@@ -60,14 +60,14 @@ static json_t *row_json(const struct command *cmd, const struct row *row)
 		log_time((uint64_t)cert->not_before * 1000000, from), "not_after",
 		log_time((uint64_t)cert->not_after * 1000000, until), "ocsp",
 		cert_staples(cert, now_s), "trouble", cert_trouble(cert, now_s), "acme",
-		row->acme ? certs_acme_json(cmd->deps->acme, row->acme) : NULL);
+		row->acme ? certs_acme_json(acme, row->acme) : NULL);
 }
 
 /* `all` is the JSON array, or NULL for text. */
 static void add_row(struct command *cmd, json_t *all, const struct row *row)
 {
 	if (all)
-		json_array_append_new(all, row_json(cmd, row));
+		json_array_append_new(all, row_json(cmd->deps->acme, row));
 	else
 		write_row(cmd, row);
 }
@@ -96,30 +96,60 @@ static bool has_order_row(
 	return false;
 }
 
-static void add_listener(struct command *cmd, json_t *all, size_t index, const struct certs *certs)
+static size_t count_rows(const struct subsystems *deps, size_t index)
 {
-	const char *listener = cmd->deps->process->config->listeners[index].name;
-	const struct acme *acme = cmd->deps->acme;
+	const struct certs *certs = certificates_of(deps->certificates, index);
 
-	for (size_t i = 0; i < certs_count(certs); i++) {
-		const struct cert *cert = certs_at(certs, i);
+	return certs ? certs_count(certs) + acme_count(deps->acme) : 0;
+}
 
-		if (!has_order_row(acme, index, certs, cert))
-			add_row(cmd, all,
-				&(struct row){listener, cert, (const char *const *)cert->names,
-					cert->n_names, NULL});
+/* Describes row `i` of a listener, which may borrow `s`. The orders come last. Returns false if the row is not listed. */
+static bool find_row(const struct subsystems *deps, size_t index, size_t i, struct acme_status *s,
+	struct row *ret)
+{
+	const struct certs *certs = certificates_of(deps->certificates, index);
+	const char *listener = deps->process->config->listeners[index].name;
+	const struct cert *cert;
+
+	if (i < certs_count(certs)) {
+		cert = certs_at(certs, i);
+		*ret = (struct row){
+			listener, cert, (const char *const *)cert->names, cert->n_names, NULL};
+		return !has_order_row(deps->acme, index, certs, cert);
 	}
-	for (size_t i = 0; i < acme_count(acme); i++) {
-		const struct cert *cert;
-		struct acme_status s;
+	i -= certs_count(certs);
+	if (!acme_is_for_listener(deps->acme, i, index))
+		return false;
+	acme_status(deps->acme, i, s);
+	cert = s->cert ? s->cert : served_meanwhile(certs, s->names[0]);
+	*ret = (struct row){listener, cert, s->names, s->n_names, s};
+	return cert != NULL;
+}
 
-		if (!acme_is_for_listener(acme, i, index))
-			continue;
-		acme_status(acme, i, &s);
-		cert = s.cert ? s.cert : served_meanwhile(certs, s.names[0]);
-		if (cert)
-			add_row(cmd, all, &(struct row){listener, cert, s.names, s.n_names, &s});
+static void add_listener(struct command *cmd, json_t *all, size_t index)
+{
+	struct acme_status s;
+	struct row row;
+
+	for (size_t i = 0; i < count_rows(cmd->deps, index); i++)
+		if (find_row(cmd->deps, index, i, &s, &row))
+			add_row(cmd, all, &row);
+}
+
+bool certs_write_entry(const struct subsystems *deps, struct report_cursor *at, struct textbuf *out)
+{
+	struct acme_status s;
+	struct row row;
+
+	if (at->listener >= deps->process->config->n_listeners)
+		return false;
+	if (at->row >= count_rows(deps, at->listener)) {
+		at->listener++;
+		at->row = 0;
+	} else if (find_row(deps, at->listener, at->row++, &s, &row)) {
+		report_put(out, REPORT_CERTIFICATE, "", row_json(deps->acme, &row));
 	}
+	return true;
 }
 
 static bool has_catch_all(const struct config_listener *l)
@@ -166,11 +196,12 @@ static void run_certs(struct command *cmd)
 		const struct certs *certs = certificates_of(cmd->deps->certificates, i);
 
 		some |= certs != NULL;
-		if (certs)
-			add_listener(cmd, all, i, certs);
+		add_listener(cmd, all, i);
 		if (certs && !cmd->json)
 			write_unrenewed(cmd, i, certs);
 	}
+	if (all || !cmd->json)
+		some |= certs_add_members(cmd, all);
 	if (cmd->json)
 		return command_json(cmd, all);
 	if (!some)

@@ -4,6 +4,7 @@
 #include "config/middleware/type.h"
 #include "control/backends/servers/servers.h"
 #include "control/core/process.h"
+#include "control/monitoring/member_reports/member_reports.h"
 #include "control/monitoring/stats/access_report.h"
 #include "control/monitoring/stats/routes.h"
 #include "explain/explain.h"
@@ -182,7 +183,8 @@ static void run_show(struct command *cmd)
 
 	if (cmd->json)
 		return show_json(cmd);
-	cmd->state = access_report_new(cmd->deps->process, cmd->deps->servers, false);
+	cmd->state = access_report_of_cluster(
+		cmd->deps->process, cmd->deps->servers, cmd->deps->member_reports, false);
 	if (!cmd->state)
 		return command_error(cmd, "Out of memory.");
 	cmd->state_free = free;
@@ -196,7 +198,10 @@ static void run_show(struct command *cmd)
 		else
 			show_stream(cmd, l);
 	}
-	textbuf_str(cmd->out, "#\n# Who may enter, by this node's routes\n");
+	textbuf_str(cmd->out, "#\n# Who may enter, by this node's routes");
+	if (member_reports_behind(cmd->deps->member_reports).n > 0)
+		textbuf_str(cmd->out, " and those of the nodes behind it");
+	textbuf_char(cmd->out, '\n');
 }
 
 static void write_report(struct command *cmd, struct span text)

@@ -30,9 +30,10 @@ static void on_problem(void *arg, const struct problem *p, const char *text)
 	if (l->count[p->severity]++ >= PROBLEMS_LISTED)
 		return;
 	l->failed |= json_array_append_new(l->listed[p->severity],
-			     json_pack("{s:s,s:s,s:o,s:o}", "severity",
+			     json_pack("{s:s,s:s,s:o,s:o,s:o*}", "severity",
 				     problem_severity_name(p->severity), "kind", p->kind, "subject",
-				     string_of(p->subject), "text", string_of(text))) < 0;
+				     string_of(p->subject), "text", string_of(text), "hosts",
+				     p->hosts ? json_string(p->hosts) : NULL)) < 0;
 }
 
 json_t *problems_json(const struct problem_source *source)

@@ -32,6 +32,8 @@ struct problem {
 	const char *affects;
 	/* Hosts whose settings differ between the nodes, in the same form. `diagnose` remarks on them. May be NULL. */
 	const char *differing_hosts;
+	/* The hosts that the dashboard marks if the subject does not name them all, in the same form. May be NULL. */
+	const char *hosts;
 	/* It concerns every host that containers serve or may serve. `diagnose` then lists it first, because the
 	 * host's other findings follow from it. */
 	bool affects_containers;

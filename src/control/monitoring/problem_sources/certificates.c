@@ -8,6 +8,7 @@
 #include "config/advice/advice.h"
 #include "config/schema/certificates.h"
 #include "control/backends/servers/servers.h"
+#include "control/monitoring/member_reports/format.h"
 #include "control/security/acme/problems.h"
 #include "control/security/certs/certificates.h"
 #include "hostmatch/hostmatch.h"
@@ -49,15 +50,24 @@ struct survey {
 	json_t *served, *unused;   /* [listener, host, kind], which select the certificate */
 	json_t *missing;	   /* [text, name of the order] */
 	json_t *lost, *mismatches; /* text */
+	json_t *hosts; /* an object with the routed names that get a served certificate as keys */
 
 	size_t index;
 	const struct config_listener *listener;
 	const struct certs *certs;
+	bool takes_all; /* a route takes every name */
 	size_t n_uncovered;
 	struct hosts more_uncovered, mismatched;
 };
 
 /* --- the survey --- */
+
+static json_t *add_object(json_t *to, const char *key)
+{
+	if (!json_object_get(to, key))
+		json_object_set_new_nocheck(to, key, json_object());
+	return json_object_get(to, key);
+}
 
 static void add_selection(const struct survey *c, json_t *to, const char *subject, const char *host,
 	enum cert_kind kind)
@@ -95,6 +105,9 @@ static enum coverage check_name(struct survey *c, const char *name)
 
 		if (cert && cert->origin != CERT_PLACEHOLDER) {
 			add_selection(c, c->served, cert->path, name, kind);
+			if (c->takes_all || route_names_host(c->listener, span_str(name)))
+				json_object_set_new(
+					add_object(c->hosts, cert->path), name, json_true());
 			result = COVERED;
 		} else if (cert && result != COVERED) {
 			result = TEMPORARY;
@@ -175,7 +188,7 @@ static void check_order(struct survey *c, struct config_cert_names order)
 static bool check_routes(struct survey *c)
 {
 	const struct config_listener *l = c->listener;
-	bool takes_others = l->default_backend >= 0;
+	bool takes_others = false;
 
 	for (size_t i = 0; i < l->n_routes; i++) {
 		const struct config_route *r = &l->routes[i];
@@ -184,13 +197,13 @@ static bool check_routes(struct survey *c)
 
 		if (config_route_lacks_container(r))
 			continue;
-		takes_others |= r->n_names == 0 && !config_route_refuses(r);
+		c->takes_all |= r->n_names == 0 && !config_route_refuses(r);
 		for (size_t k = 0; k < r->n_names; k++) {
 			takes_others |= r->names[k][0] == '*';
 			check_host(c, r->names[k], certs_use_acme(c->certs) && mode == ACME_HOSTS);
 		}
 	}
-	return takes_others;
+	return takes_others || c->takes_all;
 }
 
 static bool has_balancer(const struct forwarding *f)
@@ -258,6 +271,7 @@ static void check_listener(struct survey *c, size_t index)
 	c->certs = certificates_of(c->deps->certificates, index);
 	if (!c->certs)
 		return;
+	c->takes_all = c->listener->default_backend >= 0;
 	c->n_uncovered = c->more_uncovered.n = c->mismatched.n = 0;
 	for (size_t i = 0; i < acme_count(acme); i++)
 		if (acme_is_for_listener(acme, i, index))
@@ -275,12 +289,6 @@ static void check_listener(struct survey *c, size_t index)
 	add_groups(c);
 }
 
-static json_t *add_object(json_t *to, const char *key)
-{
-	json_object_set_new(to, key, json_object());
-	return json_object_get(to, key);
-}
-
 /* Returns the results of the survey, and repeats it first if its inputs have changed. */
 static json_t *current_survey(const struct subsystems *deps)
 {
@@ -293,7 +301,9 @@ static json_t *current_survey(const struct subsystems *deps)
 
 	if (json_equal(inputs, json_object_get(results, "inputs")))
 		return results;
+	json_object_clear(results);
 	json_object_set(results, "inputs", inputs);
+	c.hosts = add_object(results, "hosts");
 	c.served = add_object(results, "served");
 	c.unused = add_object(results, "unused");
 	c.missing = add_object(results, "missing");
@@ -310,7 +320,9 @@ struct report {
 	const struct subsystems *deps;
 	struct problems *list;
 	int64_t now;
-	json_t *seen; /* the paths of the reported certificates */
+	json_t *seen;	     /* the paths of the reported certificates */
+	const json_t *hosts; /* of the survey */
+	json_t *faults;	     /* collects the entries for the other members, in place of `list` */
 };
 
 static bool is_new(struct report *r, const char *path)
@@ -330,7 +342,7 @@ static struct problem daily_problem(
 
 	p.severity = severity;
 	p.alert = p.kind;
-	p.affects = r->list->for_alerts ? order : NULL;
+	p.affects = r->list && r->list->for_alerts ? order : NULL;
 	return p;
 }
 
@@ -348,10 +360,29 @@ static const struct cert *overdue(const struct report *r, const json_t *selectio
 	return cert_trouble(cert, r->now) ? cert : NULL;
 }
 
+/* The hosts that have the same fault share an entry. `text` follows "its certificate", and ends at a colon. */
+static void add_fault(
+	struct report *r, enum problem_severity severity, const char *text, json_t *hosts)
+{
+	int n = (int)strcspn(text, ":");
+	char key[PROBLEM_TEXT_SIZE];
+
+	if (severity == PROBLEM_NOTICE || json_object_size(hosts) == 0)
+		return;
+	snprintf(key, sizeof(key), "%s %.*s", problem_severity_name(severity), n, text);
+	if (!json_object_get(r->faults, key))
+		json_object_set_new(r->faults, key,
+			json_pack("{s:s#,s:b,s:{}}", "text", text, n, "critical",
+				severity == PROBLEM_CRITICAL, "hosts"));
+	json_object_update(json_object_get(json_object_get(r->faults, key), "hosts"), hosts);
+}
+
 static void report_served(struct report *r, const char *path, const json_t *selection)
 {
 	const struct cert *cert = overdue(r, selection);
+	json_t *hosts = json_object_get(r->hosts, path);
 	struct acme_source source = {0};
+	struct textbuf names = {0};
 	struct problem p;
 	bool is_critical;
 	int64_t left;
@@ -366,7 +397,14 @@ static void report_served(struct report *r, const char *path, const json_t *sele
 	if (cert->not_before <= r->now && !is_critical && r->now < source.renew_at + GRACE_MAX_S)
 		return;
 	p = daily_problem(r, is_critical ? PROBLEM_CRITICAL : PROBLEM_WARNING, source.name);
+	if (r->faults)
+		return add_fault(r, p.severity, cert_trouble(cert, r->now), hosts);
+	for (void *it = json_object_iter(hosts); it; it = json_object_iter_next(hosts, it))
+		textbuf_fmt(&names, "%s%s", names.len > 0 ? " " : "", json_object_iter_key(it));
+	textbuf_char(&names, '\0');
+	p.hosts = hosts && !names.failed ? names.buf : NULL;
 	problems_add(r->list, &p, path, "%s", cert_trouble(cert, r->now));
+	textbuf_release(&names);
 }
 
 /* Only a notice, because a host that was removed on purpose looks the same. */
@@ -387,6 +425,15 @@ static void report_missing(struct report *r, const char *subject, const json_t *
 	struct problem p = daily_problem(r, is_fault ? PROBLEM_CRITICAL : PROBLEM_NOTICE,
 		json_string_value(json_array_get(finding, 1)));
 
+	if (r->faults) {
+		json_auto_t *hosts = json_pack("{s:b}", subject, true);
+
+		if (json_is_string(
+			    json_array_get(finding, 1))) /* or else the subject is a listener */
+			add_fault(r, p.severity,
+				"has not been issued, so clients refuse the connection", hosts);
+		return;
+	}
 	p.is_cause = true;
 	problems_add(r->list, &p, subject, "%s", json_string_value(json_array_get(finding, 0)));
 }
@@ -427,7 +474,8 @@ static void report_each(struct report *r, json_t *results,
 void problems_of_certificates(const struct subsystems *deps, struct problems *list)
 {
 	const json_t *survey = current_survey(deps);
-	struct report r = {deps, list, (int64_t)(log_wall_us() / 1000000), json_object()};
+	struct report r = {deps, list, (int64_t)(log_wall_us() / 1000000), json_object(),
+		json_object_get(survey, "hosts"), NULL};
 
 	report_each(&r, json_object_get(survey, "missing"), report_missing);
 	report_each(&r, json_object_get(survey, "served"), report_served);
@@ -441,6 +489,23 @@ void problems_of_certificates(const struct subsystems *deps, struct problems *li
 			report_loaded(&r, certs_at(certs, k));
 	}
 	json_decref(r.seen);
+}
+
+void problems_write_certificate_faults(const struct subsystems *deps, struct textbuf *out)
+{
+	const json_t *survey = current_survey(deps);
+	json_auto_t *seen = json_object(), *faults = json_object();
+	struct report r = {deps, NULL, (int64_t)(log_wall_us() / 1000000), seen,
+		json_object_get(survey, "hosts"), faults};
+
+	out->failed |= !faults;
+	if (!faults)
+		return;
+	report_each(&r, json_object_get(survey, "missing"), report_missing);
+	report_each(&r, json_object_get(survey, "served"), report_served);
+	for (void *it = json_object_iter(faults); it; it = json_object_iter_next(faults, it))
+		report_put(out, REPORT_FAULT, json_object_iter_key(it),
+			json_incref(json_object_iter_value(it)));
 }
 
 /* --- grace periods of first orders --- */

@@ -19,6 +19,9 @@ void problems_of_config_warnings(const struct subsystems *deps, struct problems 
 void problems_of_cluster(const struct subsystems *deps, struct problems *list);
 void problems_of_certificates(const struct subsystems *deps, struct problems *list);
 
+/* Appends the certificate problems that affect a host to this node's report for the other members. */
+void problems_write_certificate_faults(const struct subsystems *deps, struct textbuf *out);
+
 /* Starts and ends the grace periods in which an order may fix a certificate. Call once a second. */
 void problems_time_certificates(struct subsystems *deps);
 

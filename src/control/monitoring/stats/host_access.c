@@ -583,7 +583,9 @@ const struct host_rule *host_access(struct arena *a, const struct config *c,
 			continue;
 		append(&last, s->exceptions);
 		if (s->general.outcome == HOST_SERVES &&
-			(best->exceptions || !is_same(&s->general, &best->general)))
+			(best->exceptions || !is_same(&s->general, &best->general) ||
+				(best->listener->mode == MODE_PASSTHROUGH &&
+					s->listener->mode == MODE_HTTP)))
 			append(&last, &s->general);
 	}
 	return &best->general;

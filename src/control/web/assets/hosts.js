@@ -67,6 +67,11 @@ function listHosts({routes, cluster, services}) {
     return hosts;
 }
 
+// Returns the other nodes that serve a host which this node passes through.
+export const nodesBehind = data => [...new Set([...listHosts(data).values()]
+    .filter(({routes}) => routes.some(route => route.mode === "passthrough")).flatMap(({nodes}) => nodes.map(({node}) => node)))]
+    .filter(node => node !== data.cluster.node);
+
 // --- problems ---
 
 const PROBLEM_LABELS = {host_broken: "broken for visitors", websockets_refused: "WebSockets refused"};
@@ -74,9 +79,17 @@ const PROBLEM_LABELS = {host_broken: "broken for visitors", websockets_refused: 
 // The subject of these kinds is a host name, even if no route lists it.
 const namesHost = ({kind}) => /^(host|websockets)_/.test(kind);
 
+// A certificate's problem lists the hosts that get that certificate.
+const certificateLabel = ({text}) =>
+    /has expired/.test(text) ? "certificate expired" : /expires soon/.test(text) ? "certificate expires soon" : "no valid certificate";
+const certificateNodes = ({kind, text}, self) => kind === "certificate" ? [self] : / on (.*?[^,]) /.exec(text)[1].split(", ");
+
 // Returns the hosts that a problem is about. Nodes, backends, files and servers' DNS names can resemble a host, but are none.
 function hostsOf(problem, hosts, cluster) {
-    const {kind, subject} = problem, host = patternsOf(subject).map(key => hosts.get(key)).find(Boolean);
+    const find = name => patternsOf(name).map(key => hosts.get(key)).find(Boolean);
+    const {kind, subject} = problem, host = find(subject);
+    if (problem.hosts)
+        return [...new Set(problem.hosts.split(" ").map(find).filter(Boolean))];
     if (namesHost(problem))
         return host ? [host] : [...hosts.values()].filter(({key, routes}) => key.startsWith("* ") && routes[0].mode !== "tcp");
     if (kind.startsWith("backend_"))
@@ -95,6 +108,8 @@ function problemState({key, peer}, problems, states) {
     const [worst] = worstFirst(problems, toneFor);
     if (!worst || !namesHost(worst) && states.some(([, tone]) => tone === "bad" || tone === toneFor(worst)))
         return [];
+    if (worst.hosts)
+        return [[certificateLabel(worst), toneFor(worst)]];
     const label = PROBLEM_LABELS[worst.kind] || worst.kind.replaceAll("_", " ");
     const text = worst.severity === "notice" ? label.replace("broken", "may be broken") : label;
     return [[worst.subject === key ? text : `${worst.subject}: ${text}`, toneFor(worst)]];
@@ -156,8 +171,9 @@ function failureState({failures}, finished, isShared) {
 }
 
 // Each host has `name`, `routes`, `backends` (names), `own` (the rows of those named after it), `nodes`, `failures`, `tone` and `detail`.
+// `badCertificates` has the nodes on which its certificate has a problem.
 export function ratedHosts(data) {
-    const hosts = listHosts(data), certs = groupBy(data.certs, cert => cert.names);
+    const hosts = listHosts(data), certs = groupBy(data.certs.filter(cert => !cert.nodes), cert => cert.names);
     const stat = new Map(data.stat.backends.map(backend => [backend.pxname, backend]));
     const finished = new Map(data.responses.filter(row => row.server === null).map(row => [row.backend, row.finished]));
     const users = groupBy(hosts.values(), host => new Set(host.routes.flatMap(route => route.backends)));
@@ -179,6 +195,8 @@ export function ratedHosts(data) {
             : [...problemState(host, problems.get(host) || [], observed), ...observed];
         const [[, tone]] = worstFirst(states, state => state[1]);
         return {...host, backends, own, tone,
+            badCertificates: (problems.get(host) || []).filter(problem => problem.hosts)
+                .flatMap(problem => certificateNodes(problem, data.cluster.node)),
             detail: joined(...states.filter(state => tone === "good" || state[1] !== "good").map(([text]) => text)),
             name: !host.key.startsWith("* ") ? host.key : host.routes[0].mode === "tcp" ? "all connections" : "any host"};
     });

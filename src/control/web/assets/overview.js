@@ -24,11 +24,12 @@ function members({cluster: name, node, members: rows, vips, quorum}) {
 }
 
 // Hosts with exceptions come first, because they are the ones to review.
-const accessTable = hosts => table({title: "Who may enter", note: "by this node's routes", first: 10, empty: "No routes.",
+const accessTable = hosts => table({title: "Who may enter", first: 10, empty: "No routes.",
+    note: `by this node's routes${hosts.some(row => row.nodes) ? " and those of the nodes behind it" : ""}`,
     rows: [...hosts].sort((a, b) => (b.exceptions.length > 0) - (a.exceptions.length > 0)),
     key: row => `access ${row.host || `* ${row.listener}`}`, columns: [
         {label: "Host", class: "name wide", text: row => row.host ? writtenName(row.host) : `other names on ${row.listener}`},
-        {label: "Access", class: "result access", pill: row => [row.who, "plain"]},
+        {label: "Access", class: "result access", pill: row => [row.who, "plain"], small: row => row.nodes && row.nodes.join(", ")},
         {label: "Exceptions", class: "result long", node: ({exceptions}) => exceptions.length > 0 &&
             html("ul", {}, exceptions.map(({where, who}) => html("li", {}, `except ${where}: `, html("strong", {}, who))))},
     ]});

@@ -62,7 +62,8 @@ function hostBox(host) {
         url: host.failures.length > 0 ? viewUrl("failures", search.replace("*", "")) : viewUrl("routes", search),
         to: backends.map(name => `backend ${name}`), targets: listed(backends, "backend"), own: host.own,
         chips: host.nodes.map(node => ({text: joined(node.node, node.reason),
-            tone: host.tone === "plain" || host.failures.some(failure => failure.node === node.node) ? host.tone : serviceTone(node)}))};
+            tone: host.tone === "plain" || host.failures.some(failure => failure.node === node.node) || host.badCertificates.includes(node.node)
+                ? host.tone : serviceTone(node)}))};
 }
 
 function backendBoxes({stat, responses}, hosts) {

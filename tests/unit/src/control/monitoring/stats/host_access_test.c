@@ -149,7 +149,7 @@ Test(host_access, another_listener_is_an_exception_unless_it_redirects)
 			      SECOND "routes = ( { sni = 'a';" VPN
 				     "}, { sni = 'a'; alpn = 'x';" OPEN "} );",
 			      ""),
-		"# a: certain addresses (passthrough)\n#   except if alpn x: everyone "
+		"# a: certain addresses (passthrough)\n#   except if alpn x: unknown "
 		"(passthrough)\n");
 }
 

@@ -1,7 +1,7 @@
 #include "control/monitoring/failures/failures.h"
 
 #include "base/array.h"
-#include "control/cluster/survey.h"
+#include "control/cluster/inquiry.h"
 #include "control/core/file_poller.h"
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/failures/last_stop.h"
@@ -18,7 +18,7 @@ enum {
 	LOG_EVERY_MS = 30000,
 };
 
-_Static_assert((int)FAILURE_ROW_ROOM <= (int)SURVEY_PAGE_BYTES, "a row fits a message");
+_Static_assert((int)FAILURE_ROW_ROOM <= (int)INQUIRY_PAGE_BYTES, "a row fits a message");
 
 /* The rows that a member has last sent. */
 struct peer {
@@ -43,7 +43,7 @@ struct failures {
 
 	struct peer *peers;
 	size_t n_peers;
-	struct survey *survey;
+	struct inquiry *inquiry;
 	struct list waiting, waiting_for_next; /* for the running query, and for a later one */
 	bool is_running;
 	struct mono finished;
@@ -180,7 +180,7 @@ void failures_clear_trap(struct failures *f, struct failure_trap *trap)
 
 /* --- asking the members (doc/internals/protocol.md) --- */
 
-static void on_asked(void *arg, const struct survey_request *q, struct span question)
+static void on_asked(void *arg, const struct inquiry_request *q, struct span question)
 {
 	struct failures *f = arg;
 	uint8_t bytes[FAILURE_ROW_ROOM];
@@ -194,11 +194,11 @@ static void on_asked(void *arg, const struct survey_request *q, struct span ques
 	for (slot = q->page; slot < FAILURE_KINDS_MAX; slot++)
 		if (read_row(f, slot, now, &row) && !failure_row_write(&w, &row))
 			break;
-	survey_reply(f->survey, q, slot < FAILURE_KINDS_MAX ? slot : 0,
+	inquiry_reply(f->inquiry, q, slot < FAILURE_KINDS_MAX ? slot : 0,
 		span_of(bytes, wire_written(&w)));
 }
 
-static struct peer read_answer(const struct survey_answer *a)
+static struct peer read_answer(const struct inquiry_answer *a)
 {
 	struct wire_reader r = wire_read(span_of(a->bytes.buf, a->bytes.len));
 	struct peer p = {.id = a->member, .taken = a->heard};
@@ -225,8 +225,8 @@ static void update_peers(struct failures *f)
 	struct peer *peers = calloc(n_members, sizeof(*peers));
 
 	for (size_t i = 1; peers && i < n_members; i++) {
-		const struct survey_answer *a =
-			survey_answer(f->survey, cluster_member_at(f->deps.cluster, i)->id);
+		const struct inquiry_answer *a =
+			inquiry_answer(f->inquiry, cluster_member_at(f->deps.cluster, i)->id);
 
 		if (a && !a->is_missing)
 			peers[n++] = read_answer(a);
@@ -254,7 +254,7 @@ static void start_query(struct failures *f)
 	}
 	f->table.generation = f->deps.process->generation->number;
 	f->is_running = true;
-	survey_start(f->survey, span_of(&question, 1));
+	inquiry_start(f->inquiry, span_of(&question, 1));
 }
 
 static void finish_query(void *arg)
@@ -359,7 +359,7 @@ const char *failures_missing(const struct failures *f, size_t index, const char 
 	for (size_t i = 1; i < cluster_members(cl); i++) {
 		const struct cluster_member *m = cluster_member_at(cl, i);
 
-		*ret_why = survey_lacks(f->survey, m, FAILURE_KEPT_S);
+		*ret_why = inquiry_lacks(f->inquiry, m, FAILURE_KEPT_S);
 		if (*ret_why && index-- == 0)
 			return m->name;
 	}
@@ -392,7 +392,7 @@ void failures_tick(struct failures *f, struct file_poller *poller)
 
 struct failures *failures_new(const struct failures_deps *deps)
 {
-	static const struct survey_type type = {CLUSTER_MESSAGE_FAILED_REQUESTS,
+	static const struct inquiry_type type = {CLUSTER_MESSAGE_FAILED_REQUESTS,
 		(size_t)FAILURE_KINDS_MAX * FAILURE_ROW_ROOM, on_asked, finish_query};
 	struct failures *f = calloc(1, sizeof(*f));
 
@@ -402,8 +402,8 @@ struct failures *failures_new(const struct failures_deps *deps)
 		free(f);
 		return NULL;
 	}
-	f->survey = survey_new(deps->base, deps->cluster, &type, f);
-	if (!f->survey) {
+	f->inquiry = inquiry_new(deps->base, deps->cluster, &type, f);
+	if (!f->inquiry) {
 		thread_job_release(&f->reader);
 		free(f);
 		return NULL;
@@ -426,6 +426,6 @@ void failures_free(struct failures *f)
 	last_stop_save(&f->table, f->deps.process, now_ms());
 	free_peers(f);
 	json_decref(f->traps_set);
-	survey_free(f->survey);
+	inquiry_free(f->inquiry);
 	free(f);
 }

@@ -1,6 +1,6 @@
 #include "control/monitoring/top/top.h"
 
-#include "control/cluster/survey.h"
+#include "control/cluster/inquiry.h"
 #include "control/core/json.h"
 #include "control/core/workers/query.h"
 
@@ -10,7 +10,7 @@
 struct answer {
 	struct list link;
 	struct top *top;
-	struct survey_request request;
+	struct inquiry_request request;
 	struct worker_query *workers; /* NULL: `bytes` is final */
 	uint8_t *bytes;
 	size_t n;
@@ -18,24 +18,24 @@ struct answer {
 
 struct top {
 	struct top_deps deps;
-	struct survey *survey;
+	struct inquiry *inquiry;
 	struct list answers; /* the latest for each member, which fetches it page by page */
 	struct answer own;
 	struct list waiting, queued; /* for the running query, and for a later one */
-	bool is_surveying;
+	bool is_asking;
 };
 
 static void finish(struct top *t);
 
 /* --- answering --- */
 
-static void send_page(struct answer *a, const struct survey_request *q)
+static void send_page(struct answer *a, const struct inquiry_request *q)
 {
-	size_t at = (size_t)q->page * SURVEY_PAGE_BYTES;
+	size_t at = (size_t)q->page * INQUIRY_PAGE_BYTES;
 
 	if (at < a->n)
-		survey_reply(a->top->survey, q, a->n - at > SURVEY_PAGE_BYTES ? q->page + 1 : 0,
-			span_of(a->bytes + at, MIN(a->n - at, SURVEY_PAGE_BYTES)));
+		inquiry_reply(a->top->inquiry, q, a->n - at > INQUIRY_PAGE_BYTES ? q->page + 1 : 0,
+			span_of(a->bytes + at, MIN(a->n - at, INQUIRY_PAGE_BYTES)));
 }
 
 static void clear_answer(struct answer *a)
@@ -90,7 +90,7 @@ static struct answer *answer_for(struct top *t, uint64_t member)
 	return a;
 }
 
-static void on_asked(void *arg, const struct survey_request *q, struct span host)
+static void on_asked(void *arg, const struct inquiry_request *q, struct span host)
 {
 	struct answer *a = answer_for(arg, q->from);
 
@@ -114,7 +114,7 @@ static void start(struct top *t)
 {
 	const char *host;
 
-	if (t->is_surveying || t->own.workers || list_is_empty(&t->queued))
+	if (t->is_asking || t->own.workers || list_is_empty(&t->queued))
 		return;
 	host = waiter_of(t->queued.next)->host;
 	for (struct list *it = t->queued.next, *next; next = it->next, it != &t->queued;
@@ -124,18 +124,18 @@ static void start(struct top *t)
 			list_add_tail(&t->waiting, it);
 		}
 	}
-	t->is_surveying = true;
-	survey_start(t->survey, span_str(host));
+	t->is_asking = true;
+	inquiry_start(t->inquiry, span_str(host));
 	ask_workers(&t->own, span_str(host));
 }
 
 static bool read_member(struct top *t, const struct cluster_member *m, struct top_report *r)
 {
-	const struct survey_answer *a = survey_answer(t->survey, m->id);
+	const struct inquiry_answer *a = inquiry_answer(t->inquiry, m->id);
 
 	if (m->self)
 		return top_report_read(r, span_of(t->own.bytes, t->own.n));
-	if (survey_lacks(t->survey, m, TOP_WINDOW_MINUTES * 60))
+	if (inquiry_lacks(t->inquiry, m, TOP_WINDOW_MINUTES * 60))
 		return false;
 	return !a || top_report_read(r, span_of(a->bytes.buf, a->bytes.len));
 }
@@ -144,7 +144,7 @@ static void finish(struct top *t)
 {
 	struct top_result result = {0};
 
-	if (t->is_surveying || t->own.workers)
+	if (t->is_asking || t->own.workers)
 		return;
 	result.missing = json_array();
 	for (size_t i = 0; i < cluster_members(t->deps.cluster); i++) {
@@ -154,24 +154,24 @@ static void finish(struct top *t)
 			json_array_append_new(result.missing, json_escaped(m->name));
 	}
 	top_report_merge(&result.report);
-	t->is_surveying = true; /* a waiter may ask again at once */
+	t->is_asking = true; /* a waiter may ask again at once */
 	while (!list_is_empty(&t->waiting)) {
 		struct top_waiter *w = waiter_of(t->waiting.next);
 
 		list_del(&w->link);
 		w->done(w->arg, &result);
 	}
-	t->is_surveying = false;
+	t->is_asking = false;
 	top_report_release(&result.report);
 	json_decref(result.missing);
 	start(t);
 }
 
-static void on_surveyed(void *arg)
+static void on_answered(void *arg)
 {
 	struct top *t = arg;
 
-	t->is_surveying = false;
+	t->is_asking = false;
 	finish(t);
 }
 
@@ -183,17 +183,17 @@ void top_collect(struct top *t, struct top_waiter *w)
 
 struct top *top_new(const struct top_deps *deps)
 {
-	static const struct survey_type type = {
-		CLUSTER_MESSAGE_TOP, DOCUMENT_BLOB_MAX, on_asked, on_surveyed};
+	static const struct inquiry_type type = {
+		CLUSTER_MESSAGE_TOP, DOCUMENT_BLOB_MAX, on_asked, on_answered};
 	struct top *t = malloc(sizeof(*t));
 
 	if (!t)
 		return NULL;
-	*t = (struct top){*deps, survey_new(deps->base, deps->cluster, &type, t), .own.top = t};
+	*t = (struct top){*deps, inquiry_new(deps->base, deps->cluster, &type, t), .own.top = t};
 	list_init(&t->answers);
 	list_init(&t->waiting);
 	list_init(&t->queued);
-	if (t->survey)
+	if (t->inquiry)
 		return t;
 	free(t);
 	return NULL;
@@ -211,6 +211,6 @@ void top_free(struct top *t)
 		free(a);
 	}
 	clear_answer(&t->own);
-	survey_free(t->survey);
+	inquiry_free(t->inquiry);
 	free(t);
 }

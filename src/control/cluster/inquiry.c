@@ -1,4 +1,4 @@
-#include "control/cluster/survey.h"
+#include "control/cluster/inquiry.h"
 
 #include "base/wire.h"
 #include "control/cluster/identity.h"
@@ -10,14 +10,14 @@
 enum { VERSION = 1, QUERY = 1, REPLY = 2, RESEND_MS = 250, GIVE_UP_MS = 1500 };
 
 struct peer {
-	struct survey_answer answer;
+	struct inquiry_answer answer;
 	uint16_t page; /* the first one that has not arrived */
 	bool is_asked;
 };
 
-struct survey {
+struct inquiry {
 	struct cluster *cluster;
-	const struct survey_type *type;
+	const struct inquiry_type *type;
 	void *arg;
 	struct cluster_subscriber subscriber;
 	struct event *timer;
@@ -27,7 +27,7 @@ struct survey {
 	size_t n_peers;
 };
 
-static void send_to(struct survey *s, uint8_t type, const struct survey_request *q,
+static void send_to(struct inquiry *s, uint8_t type, const struct inquiry_request *q,
 	uint16_t next_page, struct span payload)
 {
 	uint8_t bytes[CLUSTER_VALUE_MAX];
@@ -42,19 +42,19 @@ static void send_to(struct survey *s, uint8_t type, const struct survey_request 
 	cluster_send(s->cluster, q->from, s->type->message, span_of(bytes, wire_written(&w)));
 }
 
-void survey_reply(
-	struct survey *s, const struct survey_request *q, uint16_t next_page, struct span page)
+void inquiry_reply(
+	struct inquiry *s, const struct inquiry_request *q, uint16_t next_page, struct span page)
 {
 	send_to(s, REPLY, q, next_page, page);
 }
 
-static void ask(struct survey *s, const struct peer *p)
+static void ask(struct inquiry *s, const struct peer *p)
 {
-	send_to(s, QUERY, &(struct survey_request){p->answer.member, s->query, p->page}, 0,
+	send_to(s, QUERY, &(struct inquiry_request){p->answer.member, s->query, p->page}, 0,
 		span_of(s->question.buf, s->question.len));
 }
 
-static struct peer *find_peer(const struct survey *s, uint64_t member)
+static struct peer *find_peer(const struct inquiry *s, uint64_t member)
 {
 	for (size_t i = 0; i < s->n_peers; i++)
 		if (s->peers[i].answer.member == member)
@@ -69,7 +69,7 @@ static void give_up(struct peer *p)
 	p->is_asked = false;
 }
 
-static bool is_waiting(const struct survey *s)
+static bool is_waiting(const struct inquiry *s)
 {
 	for (size_t i = 0; i < s->n_peers; i++)
 		if (s->peers[i].is_asked)
@@ -77,7 +77,7 @@ static bool is_waiting(const struct survey *s)
 	return false;
 }
 
-static void take_page(struct survey *s, struct peer *p, uint16_t next_page, struct span page)
+static void take_page(struct inquiry *s, struct peer *p, uint16_t next_page, struct span page)
 {
 	textbuf_span(&p->answer.bytes, page);
 	p->answer.heard = mono_now();
@@ -94,9 +94,9 @@ static void take_page(struct survey *s, struct peer *p, uint16_t next_page, stru
 
 static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value)
 {
-	struct survey *s = arg;
+	struct inquiry *s = arg;
 	struct wire_reader r = wire_read(value);
-	struct survey_request q = {.from = from};
+	struct inquiry_request q = {.from = from};
 	struct peer *p;
 	uint16_t next_page;
 	uint8_t type;
@@ -118,7 +118,7 @@ static void on_message(void *arg, uint64_t from, uint8_t kind, struct span value
 
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
-	struct survey *s = arg;
+	struct inquiry *s = arg;
 
 	(void)fd;
 	(void)what;
@@ -137,7 +137,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 		s->type->done(s->arg);
 }
 
-static void drop_answers(struct survey *s)
+static void drop_answers(struct inquiry *s)
 {
 	while (s->n_peers > 0)
 		textbuf_release(&s->peers[--s->n_peers].answer.bytes);
@@ -145,7 +145,7 @@ static void drop_answers(struct survey *s)
 	textbuf_release(&s->question);
 }
 
-void survey_start(struct survey *s, struct span question)
+void inquiry_start(struct inquiry *s, struct span question)
 {
 	size_t n = 0, n_members = cluster_members(s->cluster);
 	struct peer *peers = calloc(n_members, sizeof(*peers));
@@ -170,31 +170,32 @@ void survey_start(struct survey *s, struct span question)
 	timer_add_ms(s->timer, n > 0 ? RESEND_MS : 0);
 }
 
-const struct survey_answer *survey_answer(const struct survey *s, uint64_t member)
+const struct inquiry_answer *inquiry_answer(const struct inquiry *s, uint64_t member)
 {
 	const struct peer *p = find_peer(s, member);
 
 	return p ? &p->answer : NULL;
 }
 
-const char *survey_lacks(const struct survey *s, const struct cluster_member *m, unsigned window_s)
+const char *inquiry_lacks(
+	const struct inquiry *s, const struct cluster_member *m, unsigned window_s)
 {
-	const struct survey_answer *a = survey_answer(s, m->id);
+	const struct inquiry_answer *a = inquiry_answer(s, m->id);
 
 	if (cluster_is_absent(s->cluster, m, window_s))
 		return m->state == CLUSTER_DEAD ? "is dead" : "has stopped";
 	return a && a->is_missing && cluster_is_live(m) ? "did not reply in time" : NULL;
 }
 
-struct survey *survey_new(
-	struct event_base *base, struct cluster *cluster, const struct survey_type *type, void *arg)
+struct inquiry *inquiry_new(struct event_base *base, struct cluster *cluster,
+	const struct inquiry_type *type, void *arg)
 {
 	static const struct cluster_hooks hooks = {.message = on_message};
-	struct survey *s = malloc(sizeof(*s));
+	struct inquiry *s = malloc(sizeof(*s));
 
 	if (!s)
 		return NULL;
-	*s = (struct survey){cluster, type, arg, .timer = evtimer_new(base, on_timer, s),
+	*s = (struct inquiry){cluster, type, arg, .timer = evtimer_new(base, on_timer, s),
 		.query = randombytes_random()};
 	if (!s->timer) {
 		free(s);
@@ -204,7 +205,7 @@ struct survey *survey_new(
 	return s;
 }
 
-void survey_free(struct survey *s)
+void inquiry_free(struct inquiry *s)
 {
 	if (!s)
 		return;

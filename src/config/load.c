@@ -78,6 +78,13 @@ static const struct config_word format_words[] = {
 	{0},
 };
 
+static const struct config_word access_format_words[] = {
+	{"text", ACCESS_FORMAT_TEXT},
+	{"json", ACCESS_FORMAT_JSON},
+	{"combined", ACCESS_FORMAT_COMBINED},
+	{0},
+};
+
 #define LOG_EXPECTED "\"stderr\", \"syslog\" or a path"
 
 /* Returns why the path cannot be a log file, or NULL. */
@@ -144,6 +151,8 @@ static const struct config_key log_keys[] = {
 	CONFIG_KEY_CHOICE("level", config_log, level, level_words),
 	CONFIG_KEY_CHOICE("format", config_log, format, format_words),
 	CONFIG_KEY_OWN("access", config_log, access, read_log_access, .print = config_show_string),
+	CONFIG_KEY_CHOICE("access_format", config_log, access_format, access_format_words,
+		.hides_default = true),
 	{0},
 };
 

@@ -25,6 +25,7 @@ static struct {
 	bool has_threads;
 	enum config_log_level level;
 	enum config_log_format format;
+	enum config_access_format access_format;
 	uint64_t access_lost;	  /* dropped since the last successful write */
 	struct mono access_again; /* time of the next report */
 	uint64_t access_lost_ever;
@@ -48,6 +49,7 @@ struct log_next {
 	struct log_target *event, *access;
 	enum config_log_level level;
 	enum config_log_format format;
+	enum config_access_format access_format;
 };
 
 static void report_access_lost(void);
@@ -74,6 +76,7 @@ int log_open(const struct config_log *conf, const char **ret_what)
 	sinks.access = access;
 	sinks.level = conf->level;
 	sinks.format = conf->format;
+	sinks.access_format = conf->access_format;
 	return 0;
 }
 
@@ -183,6 +186,7 @@ struct log_next *log_prepare(const struct config_log *conf, char *why, size_t wh
 	}
 	n->level = conf->level;
 	n->format = conf->format;
+	n->access_format = conf->access_format;
 	return n;
 }
 
@@ -218,6 +222,7 @@ void log_commit(struct log_next *next)
 	switch_target(&sinks.access, next->access);
 	sinks.level = next->level;
 	sinks.format = next->format;
+	sinks.access_format = next->access_format;
 	free(next);
 	close_replaced(0);
 }
@@ -290,9 +295,11 @@ bool log_enabled(enum config_log_level level)
 	return level >= sinks.level;
 }
 
-enum config_log_format log_format(void)
+enum config_access_format log_access_format(void)
 {
-	return sinks.format;
+	if (sinks.access_format != ACCESS_FORMAT_UNSET)
+		return sinks.access_format;
+	return sinks.format == LOG_FORMAT_JSON ? ACCESS_FORMAT_JSON : ACCESS_FORMAT_TEXT;
 }
 
 uint64_t log_wall_us(void)

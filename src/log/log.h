@@ -72,8 +72,8 @@ const char *log_write_error(bool access);
 bool log_access_enabled(void);
 void log_access(const char *line, size_t n);
 void log_access_flush(void);
-uint64_t log_access_lost(void); /* lines dropped since the start */
-enum config_log_format log_format(void);
+uint64_t log_access_lost(void);			   /* lines dropped since the start */
+enum config_access_format log_access_format(void); /* never ACCESS_FORMAT_UNSET */
 
 /* "2026-11-23T16:21:05.123Z", RFC 3339, UTC. */
 enum { LOG_TIME_MAX = 32 };

@@ -20,6 +20,9 @@ enum {
 	ACCESS_SUBJECT_MAX = 128,
 	ACCESS_USER_MAX = 255, /* no user has a longer name */
 	ACCESS_REQUEST_ID_MAX = 64,
+	ACCESS_TEXTS_MAX = ACCESS_NAME_MAX + ACCESS_ALPN_MAX + ACCESS_METHOD_MAX + ACCESS_PATH_MAX +
+			   ACCESS_AGENT_MAX + ACCESS_REFERER_MAX + ACCESS_SUBJECT_MAX +
+			   ACCESS_USER_MAX + ACCESS_REQUEST_ID_MAX,
 };
 
 /* The client's protocol. */
@@ -32,8 +35,15 @@ enum access_version {
 	ACCESS_HTTP_3,
 };
 
-/* In the ring buffer, these strings follow the record, truncated to the limits above: SNI name or
- * Host, first ALPN protocol, method, target, user agent. */
+/* In the ring buffer, these strings follow the record in this order, truncated to the limits above. */
+struct access_texts {
+	struct span name; /* the SNI name or Host */
+	struct span alpn; /* the first protocol offered */
+	struct span method, path, agent, referer;
+	struct span subject; /* of the client certificate */
+	struct span user, request_id;
+};
+
 struct access_record {
 	uint64_t end_wall_us; /* wall clock at the end */
 	uint64_t bytes_in, bytes_out;
@@ -50,12 +60,47 @@ struct access_record {
 	uint8_t name_len, alpn_len;
 	uint8_t version; /* enum access_version */
 	uint8_t method_len;
-	uint16_t path_len, agent_len;
-	uint16_t status;     /* HTTP status; 0: none */
-	uint8_t subject_len; /* the client certificate's subject follows the user agent */
-	bool has_alpn;	     /* HTTP: the protocol in `version` was negotiated in TLS */
-	bool is_from_peer;   /* the request came from peer_node, and did not go there */
-	uint64_t peer_node;  /* the other member of a forwarded request; 0: none */
+	uint16_t path_len, agent_len, referer_len;
+	uint16_t status; /* HTTP status; 0: none */
+	uint8_t subject_len, user_len, request_id_len;
+	bool is_secure;	    /* HTTP: the client's connection has TLS */
+	bool has_alpn;	    /* HTTP: the protocol in `version` was negotiated in TLS */
+	bool is_from_peer;  /* the request came from peer_node, and did not go there */
+	uint64_t peer_node; /* the other member of a forwarded request; 0: none */
 };
+
+static inline struct access_texts access_texts_of(const struct access_record *r)
+{
+	struct access_texts t;
+
+	t.name = span_of(r + 1, r->name_len);
+	t.alpn = span_of(span_end(t.name), r->alpn_len);
+	t.method = span_of(span_end(t.alpn), r->method_len);
+	t.path = span_of(span_end(t.method), r->path_len);
+	t.agent = span_of(span_end(t.path), r->agent_len);
+	t.referer = span_of(span_end(t.agent), r->referer_len);
+	t.subject = span_of(span_end(t.referer), r->subject_len);
+	t.user = span_of(span_end(t.subject), r->user_len);
+	t.request_id = span_of(span_end(t.user), r->request_id_len);
+	return t;
+}
+
+static inline const char *access_version_name(const struct access_record *r)
+{
+	switch ((enum access_version)r->version) {
+	case ACCESS_HTTP_1_0:
+		return "1.0";
+	case ACCESS_HTTP_1_1:
+		return "1.1";
+	case ACCESS_HTTP_2:
+		return "2.0";
+	case ACCESS_HTTP_3:
+		return "3.0";
+	case ACCESS_HTTP_NONE:
+	case ACCESS_PASSTHROUGH:
+		break;
+	}
+	return "-";
+}
 
 #endif

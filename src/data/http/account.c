@@ -1,3 +1,5 @@
+#include "config-build.h"
+
 #include "data/http/account.h"
 
 #include "data/http/failure.h"
@@ -6,6 +8,7 @@
 #include "data/io/records.h"
 #include "http/bytes.h"
 #include "http/query.h"
+#include "http/template.h"
 #include "outlier/counts.h"
 #include "top/table.h"
 
@@ -209,6 +212,34 @@ static void keep_host(struct http_exchange *x)
 	x->log.host_len = (uint8_t)keep(&x->log, 0, x->request.authority, ACCESS_NAME_MAX);
 }
 
+static struct span referer_of(const struct http_head *h, struct span bytes)
+{
+	for (unsigned i = 0; i < h->n_fields; i++)
+		if (http_is(http_part(bytes, h->fields[i].name), "referer"))
+			return http_part(bytes, h->fields[i].value);
+	return span_of(NULL, 0);
+}
+
+/* Leaves out a URL's user, password and fragment, which the log does not have for a request either. A space ends
+ * the URL too, because it would end the masking of a value. */
+static size_t keep_referer(struct http_log_text *log, size_t at, struct span url)
+{
+	size_t n_origin, host, n;
+	const uint8_t *sign, *slash;
+
+	if (url.n == 0)
+		return 0;
+	url = http_take_until(&url, '#');
+	n_origin = http_origin_length(url);
+	sign = memrchr(url.p, '@', n_origin);
+	slash = memrchr(url.p, '/', n_origin);
+	host = sign ? (size_t)(sign + 1 - url.p) : 0;
+	n = keep(log, at, span_of(url.p, sign && slash ? (size_t)(slash + 1 - url.p) : 0),
+		ACCESS_REFERER_MAX);
+	url = span_of(url.p + host, url.n - host);
+	return n + keep(log, at + n, http_take_until(&url, ' '), ACCESS_REFERER_MAX - n);
+}
+
 static void keep_log_text(struct http_exchange *x, struct span bytes)
 {
 	struct http_log_text *log = &x->log;
@@ -219,8 +250,24 @@ static void keep_log_text(struct http_exchange *x, struct span bytes)
 
 	n += log->method_len = (uint8_t)keep(log, n, method, ACCESS_METHOD_MAX);
 	n += log->path_len = (uint16_t)keep(log, n, target, ACCESS_PATH_MAX);
-	log->agent_len = (uint16_t)keep(
+	n += log->agent_len = (uint16_t)keep(
 		log, n, header_of(&x->head, bytes, HTTP_USER_AGENT), ACCESS_AGENT_MAX);
+	log->referer_len = (uint16_t)keep_referer(log, n, referer_of(&x->head, bytes));
+}
+
+void http_account_request_id(struct http_exchange *x, struct span head)
+{
+	x->log.request_id_len = 0;
+	while (head.n > 0) {
+		struct span line = http_take_until(&head, '\n');
+
+		if (!http_is(http_take_until(&line, ':'), "x-request-id"))
+			continue;
+		line = http_trim(http_take_until(&line, '\r'));
+		x->log.request_id_len = (uint8_t)MIN(line.n, sizeof(x->log.request_id));
+		memcpy(x->log.request_id, line.p, x->log.request_id_len);
+		return;
+	}
 }
 
 static bool is_member(struct http_conn *c, const struct addr *a)
@@ -292,6 +339,26 @@ static struct access_record record_of(struct http_conn *c)
 	};
 }
 
+static void record_with_texts(
+	struct loop *loop, struct access_record *r, const struct http_log_text *log)
+{
+	uint8_t texts[ACCESS_TEXTS_MAX];
+	size_t n = 0;
+
+	n += r->name_len = log->host_len;
+	n += r->method_len = log->method_len;
+	n += r->path_len = log->path_len;
+	n += r->agent_len = log->agent_len;
+	n += r->referer_len = log->referer_len;
+	n += r->subject_len = log->subject_len;
+	r->user_len = log->user_len;
+	r->request_id_len = log->request_id_len;
+	memcpy(texts, log->bytes, n);
+	memcpy(texts + n, log->user, log->user_len);
+	memcpy(texts + n + log->user_len, log->request_id, log->request_id_len);
+	account_record(loop, r, texts);
+}
+
 static void record_request(struct http_exchange *x)
 {
 	struct http_conn *c = x->conn;
@@ -316,6 +383,7 @@ static void record_request(struct http_exchange *x)
 	r.reason = x->reason;
 	r.status = x->status;
 	r.has_alpn = link_alpn(&c->link).n > 0;
+	r.is_secure = http_conn_is_secure(c);
 	r.peer_node = x->peer_node;
 	r.is_from_peer = c->hop != NULL;
 	if (c->hop && c->hop->header.major > 1)
@@ -324,12 +392,7 @@ static void record_request(struct http_exchange *x)
 		r.version = http_conn_is_http3(c) ? ACCESS_HTTP_3 : ACCESS_HTTP_2;
 	else if (x->is_request)
 		r.version = x->request.minor == 0 ? ACCESS_HTTP_1_0 : ACCESS_HTTP_1_1;
-	r.name_len = x->log.host_len;
-	r.method_len = x->log.method_len;
-	r.path_len = x->log.path_len;
-	r.agent_len = x->log.agent_len;
-	r.subject_len = x->log.subject_len;
-	account_record(c->loop, &r, x->log.bytes);
+	record_with_texts(c->loop, &r, &x->log);
 }
 
 static void keep_refusal(struct http_exchange *x)

@@ -17,7 +17,8 @@ static void remove_header(struct http_exchange *x, struct span head, struct span
 
 static void log_subject(struct http_log_text *log, struct span subject)
 {
-	size_t at = (size_t)log->host_len + log->method_len + log->path_len + log->agent_len;
+	size_t at = (size_t)log->host_len + log->method_len + log->path_len + log->agent_len +
+		    log->referer_len;
 
 	log->subject_len =
 		(uint8_t)(subject.n < ACCESS_SUBJECT_MAX ? subject.n : ACCESS_SUBJECT_MAX);

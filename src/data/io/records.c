@@ -24,13 +24,12 @@ void account_transport(struct loop *loop, struct counters_transport *t, int fd)
 static size_t texts_length(const struct access_record *r)
 {
 	return (size_t)r->name_len + r->alpn_len + r->method_len + r->path_len + r->agent_len +
-	       r->subject_len;
+	       r->referer_len + r->subject_len + r->user_len + r->request_id_len;
 }
 
 void account_record(struct loop *loop, struct access_record *r, const uint8_t *texts)
 {
-	uint8_t bytes[sizeof(*r) + ACCESS_NAME_MAX + ACCESS_ALPN_MAX + ACCESS_METHOD_MAX +
-		      ACCESS_PATH_MAX + ACCESS_AGENT_MAX + ACCESS_SUBJECT_MAX];
+	uint8_t bytes[sizeof(*r) + ACCESS_TEXTS_MAX];
 	size_t n = texts_length(r);
 
 	r->end_wall_us = log_wall_us();

@@ -2,6 +2,7 @@
 
 #include "base/bug.h"
 #include "base/wire.h"
+#include "data/http/account.h"
 #include "data/http/alt_svc.h"
 #include "data/http/folder.h"
 #include "data/http/hop.h"
@@ -487,6 +488,8 @@ bool head_writer_put_request(struct http_exchange *x, struct span bytes)
 	if (f.w.failed)
 		return false;
 	x->proxy->to_server->end += (uint32_t)wire_written(&f.w);
+	if (x->conn->loop->logs_access) /* a trusted proxy or a middleware may have set the ID */
+		http_account_request_id(x, span_of(f.w.start, wire_written(&f.w)));
 	return true;
 }
 

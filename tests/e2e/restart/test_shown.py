@@ -73,8 +73,8 @@ def test_a_restart_is_shown_and_is_no_fault(node):
     assert not node.problems("backend_restarting") and not node.problems("backend_errors")
 
 
-@pytest.mark.parametrize("form, pattern", [("text", r" restart_wait_ms=(\d+)$"),
-                                           ("json", r'"restart_wait_ms":(\d+)}$')])
+@pytest.mark.parametrize("form, pattern", [("text", r" restart_wait_ms=(\d+) request_id="),
+                                           ("json", r'"restart_wait_ms":(\d+),"request_id"')])
 def test_only_a_request_that_waited_has_the_log_field(node, form, pattern):
     node.start(log=f'format = "{form}";')
     [response] = node.hold(1)

@@ -2,6 +2,7 @@
 
 #include "control/core/timer.h"
 #include "control/core/workers/workers.h"
+#include "control/monitoring/access_log/combined.h"
 #include "control/monitoring/access_log/line.h"
 #include "log/log.h"
 
@@ -95,6 +96,15 @@ void access_log_unwatch(struct access_log *a, struct access_watch *w)
 
 /* --- the rings --- */
 
+static bool format_for_log(struct access_log *a, const struct access_record *r)
+{
+	enum config_access_format format = log_access_format();
+
+	if (format == ACCESS_FORMAT_COMBINED)
+		return access_combined_format(&a->line.text, r);
+	return access_line_format(&a->line, r, format == ACCESS_FORMAT_JSON);
+}
+
 /* Returns true if more records may be waiting. */
 static bool drain_ring(struct access_log *a, struct ring *ring, size_t most)
 {
@@ -103,8 +113,7 @@ static bool drain_ring(struct access_log *a, struct ring *ring, size_t most)
 
 	for (; most > 0 && (record = ring_peek(ring, &n)) != NULL; most--) {
 		notify_watches(a, record);
-		if (log_access_enabled() &&
-			access_line_format(&a->line, record, log_format() == LOG_FORMAT_JSON))
+		if (log_access_enabled() && format_for_log(a, record))
 			log_access(a->line.text.buf, a->line.text.len);
 		ring_release(ring);
 	}

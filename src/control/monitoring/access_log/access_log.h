@@ -1,5 +1,5 @@
-/* Reads the workers' access records and writes one line for each, as key=value text or JSON
- * (doc/access-log.md). Client-supplied text is escaped. */
+/* Reads the workers' access records and writes one line for each, as key=value text, as JSON
+ * or in Apache's combined format (doc/access-log.md). Client-supplied text is escaped. */
 #ifndef CONTROL_MONITORING_ACCESS_LOG_ACCESS_LOG_H
 #define CONTROL_MONITORING_ACCESS_LOG_ACCESS_LOG_H
 

@@ -15,8 +15,7 @@ enum {
 	NAME_BYTES = 511, /* longer names from the configuration are truncated */
 	FIELDS_MAX = 32,
 	KEY_BYTES = 32,
-	CLIENT_BYTES = ACCESS_NAME_MAX + ACCESS_ALPN_MAX + ACCESS_METHOD_MAX +
-		       HTTP_MASKED_SIZE(ACCESS_PATH_MAX) + ACCESS_AGENT_MAX + ACCESS_SUBJECT_MAX,
+	CLIENT_BYTES = HTTP_MASKED_SIZE(ACCESS_TEXTS_MAX),
 	LINE_BYTES = FIELDS_MAX * (KEY_BYTES + NAME_BYTES) + TEXTBUF_ESCAPE_BYTES * CLIENT_BYTES,
 	TIME_BYTES = sizeof("2026-11-23T16:21:05.123Z") - 1,
 };
@@ -91,11 +90,17 @@ static void field_address(struct writer *w, const char *key, const struct addr *
 	end_field(w, key);
 }
 
-static void field_client_text(struct writer *w, const char *key, const char *bytes, size_t n)
+static void field_client_text(struct writer *w, const char *key, struct span text)
 {
 	start_field(w, key);
-	w->at = textbuf_put_log_word(w->at, span_of(bytes, n));
+	w->at = textbuf_put_log_word(w->at, text);
 	end_field(w, key);
+}
+
+static void field_if_any(struct writer *w, const char *key, struct span text)
+{
+	if (text.n > 0)
+		field_client_text(w, key, text);
 }
 
 static void put_time(struct writer *w, uint64_t wall_us)
@@ -151,36 +156,16 @@ static const char *server_name(const struct writer *w, const struct access_recor
 	return name ? name : "-";
 }
 
-static const char *version_name(const struct access_record *r)
+static void write_http(
+	struct writer *w, const struct access_record *r, const struct access_texts *t)
 {
-	switch ((enum access_version)r->version) {
-	case ACCESS_HTTP_1_0:
-		return "1.0";
-	case ACCESS_HTTP_1_1:
-		return "1.1";
-	case ACCESS_HTTP_2:
-		return "2.0";
-	case ACCESS_HTTP_3:
-		return "3.0";
-	case ACCESS_HTTP_NONE:
-	case ACCESS_PASSTHROUGH:
-		break;
-	}
-	return "-";
-}
-
-/* `method` is followed by the target and the user agent. */
-static void write_http(struct writer *w, const struct access_record *r, const char *method)
-{
-	const char *path = method + r->method_len, *agent = path + r->path_len;
-	uint8_t buffer[HTTP_MASKED_SIZE(ACCESS_PATH_MAX)];
-	struct span masked = http_query_mask(span_of(path, r->path_len), buffer);
+	uint8_t masked[HTTP_MASKED_SIZE(ACCESS_PATH_MAX)];
 
 	field_number(w, "status", r->status);
-	field_text(w, "version", version_name(r));
-	field_client_text(w, "method", method, r->method_len);
-	field_client_text(w, "path", (const char *)masked.p, masked.n);
-	field_client_text(w, "agent", agent, r->agent_len);
+	field_text(w, "version", access_version_name(r));
+	field_client_text(w, "method", t->method);
+	field_client_text(w, "path", http_query_mask(t->path, masked));
+	field_client_text(w, "agent", t->agent);
 }
 
 static void field_peer(struct writer *w, const struct access_record *r)
@@ -194,20 +179,21 @@ static void field_peer(struct writer *w, const struct access_record *r)
 static void write_record(struct writer *w, const struct access_record *r)
 {
 	const struct generations *all = w->line->deps->process->generations;
-	const char *name = (const char *)(r + 1), *alpn = name + r->name_len;
+	const struct access_texts t = access_texts_of(r);
+	uint8_t masked[HTTP_MASKED_SIZE(ACCESS_REFERER_MAX)];
 	const struct config_route *route = route_of(w, r);
 	bool http = r->version != ACCESS_PASSTHROUGH;
 
 	put_time(w, r->end_wall_us);
 	field_text(w, "listener", generations_listener_name(all, r->listener));
 	field_address(w, "client", &r->client);
-	field_client_text(w, http ? "host" : "sni", name, r->name_len);
+	field_client_text(w, http ? "host" : "sni", t.name);
 	if (r->version == ACCESS_HTTP_3)
 		field_text(w, "alpn", "h3");
 	else if (r->has_alpn)
 		field_text(w, "alpn", r->version == ACCESS_HTTP_2 ? "h2" : "http/1.1");
 	else
-		field_client_text(w, "alpn", alpn, r->alpn_len);
+		field_client_text(w, "alpn", t.alpn);
 	field_route(w, r, route);
 	field_text(w, "backend",
 		r->backend == UINT16_MAX ? "-" : generations_backend_name(all, r->backend));
@@ -222,17 +208,17 @@ static void write_record(struct writer *w, const struct access_record *r)
 	field_text(w, "end", end_reasons[r->reason].code);
 	field_text(w, "cause", end_reasons[r->reason].name);
 	if (http)
-		write_http(w, r, alpn + r->alpn_len);
-	if (r->subject_len > 0)
-		field_client_text(w, "client_subject",
-			alpn + r->alpn_len + r->method_len + r->path_len + r->agent_len,
-			r->subject_len);
+		write_http(w, r, &t);
+	field_if_any(w, "client_subject", t.subject);
 	if (route && route->selector)
 		field_number(w, "route_line", (uint64_t)route->line);
 	if (r->peer_node)
 		field_peer(w, r);
 	if (r->restart_wait_ms > 0)
 		field_number(w, "restart_wait_ms", r->restart_wait_ms);
+	field_if_any(w, "user", t.user);
+	field_if_any(w, "referer", http_query_mask(t.referer, masked));
+	field_if_any(w, "request_id", t.request_id);
 }
 
 static void write_line(struct access_line *l, const struct access_record *r, json_t *object)

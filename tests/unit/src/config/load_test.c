@@ -133,7 +133,7 @@ Test(config_load, group_key_refuses_other_types)
 {
 	case_errors("log = 5; limits = \"x\"; status = ();\n" FINE,
 		"t.conf:1: log: found integer 5; expected a group, which takes target, level, "
-		"format, access\n"
+		"format, access, access_format\n"
 		"t.conf:1: limits: found \"x\"; expected a group, which takes connections, "
 		"connections_per_source, mirrored_connections, memory, graceful_stop\n"
 		"t.conf:1: status: found an empty list; expected a group, which takes socket, "

@@ -39,7 +39,7 @@ static void teardown(void)
 
 static void open_log(enum config_log_level level, enum config_log_format format)
 {
-	struct config_log conf = {path, level, format, access_path};
+	struct config_log conf = {path, level, format, access_path, ACCESS_FORMAT_UNSET};
 	const char *what = NULL;
 
 	cr_assert_eq(log_open(&conf, &what), 0);
@@ -117,7 +117,7 @@ Test(log, json_lines_hold_the_same_fields_even_for_bytes_that_are_not_utf8)
 /* Sets up stderr as systemd does, with a file in place of the journal socket. */
 static void open_journal(enum config_log_format format)
 {
-	struct config_log conf = {"stderr", LOG_LEVEL_INFO, format, "stderr"};
+	struct config_log conf = {"stderr", LOG_LEVEL_INFO, format, "stderr", ACCESS_FORMAT_UNSET};
 	const char *what = NULL;
 	char stream[64];
 	struct stat st;
@@ -172,7 +172,7 @@ Test(log, reopening_follows_a_rotated_file)
 Test(log, failed_reopen_is_reported)
 {
 	char dir[] = "/tmp/aegislb-log-test-XXXXXX", file[64];
-	struct config_log conf = {path, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, file};
+	struct config_log conf = {path, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, file, ACCESS_FORMAT_UNSET};
 	const char *what = NULL;
 
 	cr_assert(mkdtemp(dir));
@@ -201,7 +201,8 @@ Test(log, access_lines_reach_their_file_with_the_flush)
 
 Test(log, a_file_that_cannot_be_opened_is_named)
 {
-	struct config_log conf = {"/nonexistent/dir/log", LOG_LEVEL_INFO, LOG_FORMAT_TEXT, "off"};
+	struct config_log conf = {"/nonexistent/dir/log", LOG_LEVEL_INFO, LOG_FORMAT_TEXT, "off",
+		ACCESS_FORMAT_UNSET};
 	const char *what = NULL;
 
 	cr_assert_eq(log_open(&conf, &what), ENOENT);
@@ -216,7 +217,8 @@ static char users_log[64];
 
 static int open_users_log(void)
 {
-	struct config_log conf = {"stderr", LOG_LEVEL_INFO, LOG_FORMAT_TEXT, users_log};
+	struct config_log conf = {
+		"stderr", LOG_LEVEL_INFO, LOG_FORMAT_TEXT, users_log, ACCESS_FORMAT_UNSET};
 	const char *what = NULL;
 
 	return log_open(&conf, &what);
@@ -298,7 +300,8 @@ static int stderr_to_full_pipe(int *ret_saved)
 
 static void open_stderr(const char *access)
 {
-	struct config_log conf = {"stderr", LOG_LEVEL_INFO, LOG_FORMAT_TEXT, access};
+	struct config_log conf = {
+		"stderr", LOG_LEVEL_INFO, LOG_FORMAT_TEXT, access, ACCESS_FORMAT_UNSET};
 	const char *what = NULL;
 
 	cr_assert_eq(log_open(&conf, &what), 0);
@@ -326,7 +329,8 @@ Test(log, stalled_reader_does_not_block_and_drops_are_reported, .timeout = 10)
 
 Test(log, access_log_failure_and_recovery_are_reported, .timeout = 10)
 {
-	struct config_log conf = {path, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, "/dev/full"};
+	struct config_log conf = {
+		path, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, "/dev/full", ACCESS_FORMAT_UNSET};
 	const char *what = NULL;
 
 	cr_assert_eq(log_open(&conf, &what), 0);
@@ -486,7 +490,7 @@ static void stop_daemon(int fd)
 
 static void open_syslog(enum config_log_format format)
 {
-	struct config_log conf = {"syslog", LOG_LEVEL_INFO, format, "syslog"};
+	struct config_log conf = {"syslog", LOG_LEVEL_INFO, format, "syslog", ACCESS_FORMAT_UNSET};
 	const char *what = NULL;
 
 	cr_assert_eq(log_open(&conf, &what), 0);

@@ -25,7 +25,8 @@ size_t __wrap_log_sink_write(struct log_sink *s, const char *lines, size_t n)
 
 static void set_up(void)
 {
-	const struct config_log conf = {events, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, requests};
+	const struct config_log conf = {
+		events, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, requests, ACCESS_FORMAT_UNSET};
 	const char *what = NULL;
 
 	close(mkstemp(events));
@@ -109,7 +110,8 @@ Test(log_writer, full_event_queue_drops_lines_and_reports_their_number)
 
 Test(log_writer, reload_moves_a_log_off_stalled_storage)
 {
-	const struct config_log conf = {events, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, other};
+	const struct config_log conf = {
+		events, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, other, ACCESS_FORMAT_UNSET};
 	char why[256];
 
 	stalled_path = requests;
@@ -127,7 +129,8 @@ Test(log_writer, reload_moves_a_log_off_stalled_storage)
 
 Test(log_writer, check_of_a_new_log_creates_no_file)
 {
-	struct config_log conf = {events, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, other};
+	struct config_log conf = {
+		events, LOG_LEVEL_INFO, LOG_FORMAT_TEXT, other, ACCESS_FORMAT_UNSET};
 	char why[256];
 
 	unlink(other);

@@ -200,7 +200,8 @@ static unsigned lines_of(const char *log)
 Test(cluster_keys, persistent_error_is_logged_once)
 {
 	char log[80];
-	struct config_log conf = {log, LOG_LEVEL_WARNING, LOG_FORMAT_TEXT, "off"};
+	struct config_log conf = {
+		log, LOG_LEVEL_WARNING, LOG_FORMAT_TEXT, "off", ACCESS_FORMAT_UNSET};
 	const char *what;
 
 	snprintf(log, sizeof(log), "%s.log", path);

@@ -48,7 +48,7 @@ static void on_commands(struct mail *batch, void *arg)
 
 static void open_log(enum config_log_format format)
 {
-	struct config_log conf = {"stderr", LOG_LEVEL_INFO, format, path};
+	struct config_log conf = {"stderr", LOG_LEVEL_INFO, format, path, ACCESS_FORMAT_UNSET};
 	const char *what = NULL;
 	char why[256];
 

@@ -19,7 +19,9 @@ enum balance_algo {
 	BALANCE_LEASTCONN,
 	BALANCE_SOURCE,
 	BALANCE_RANDOM2,
-	BALANCE_FIRST
+	BALANCE_FIRST,
+	/* Round robin, in a plan that also serves BALANCE_SOURCE for the requests that have a key. */
+	BALANCE_HASH
 };
 
 enum {
@@ -52,7 +54,7 @@ bool balance_plan_add(
 struct balance_draw {
 	/* A counter shared by all threads: the round-robin position, or a tie-breaker. */
 	uint64_t ticket;
-	uint64_t source_hash;		/* keyed hash of the client's address, for source */
+	uint64_t source_hash;		/* of the client's address or a key, for source */
 	uint64_t random;		/* fresh random bits, for random2 */
 	const _Atomic uint32_t *active; /* open connections by id, read relaxed; NULL: all idle */
 	const uint16_t *tried;		/* targets already tried for this connection */

@@ -30,6 +30,9 @@ bool balance_plan_add(
 		return p->sequence_len > 0 || balance_sequence_build(p);
 	case BALANCE_SOURCE:
 		return p->ring_len > 0 || balance_ring_build(p, t);
+	case BALANCE_HASH:
+		return balance_plan_add(p, BALANCE_ROUNDROBIN, t) &&
+		       balance_plan_add(p, BALANCE_SOURCE, t);
 	case BALANCE_LEASTCONN:
 	case BALANCE_FIRST:
 		return true;
@@ -83,6 +86,7 @@ static int pick_entry(
 {
 	switch (algo) {
 	case BALANCE_ROUNDROBIN:
+	case BALANCE_HASH:
 		return balance_pick_sequence(p, d);
 	case BALANCE_LEASTCONN:
 		return balance_pick_least(p, d);

@@ -461,6 +461,29 @@ static void check_server_tls(
 					use->listener->name);
 }
 
+/* Returns whether the listener balances over the backend with the backend's own algorithm. */
+static bool uses_algorithm_of(const struct config_listener *l, int backend)
+{
+	for (size_t i = 0; i < l->n_routes; i++)
+		if (l->routes[i].backend == backend && !l->routes[i].balance.is_set)
+			return true;
+	return l->default_backend == backend || l->non_tls_backend == backend;
+}
+
+static void check_hash_keys(
+	struct config_reader *r, const config_setting_t *backends, struct config_use *const *uses)
+{
+	for (size_t b = 0; b < r->config->n_backends; b++)
+		for (const struct config_use *use = uses[b]; use; use = use->next)
+			if (r->config->backends[b].hash_key && use->listener->mode != MODE_HTTP &&
+				uses_algorithm_of(use->listener, (int)b))
+				config_error(r, element(backends, b, "balance"),
+					"\"hash\" needs HTTP requests, but listener \"%s\" is not "
+					"in "
+					"HTTP mode; use \"source\"",
+					use->listener->name);
+}
+
 static void check_tickets(struct config_reader *r, const config_setting_t *listeners)
 {
 	const struct config *c = r->config;
@@ -559,6 +582,7 @@ void config_check(struct config_reader *r, const config_setting_t *root)
 	if (r->errors->n_errors > 0)
 		return;
 	check_server_tls(r, backends, uses);
+	check_hash_keys(r, backends, uses);
 	warn_unused(r, backends, uses);
 	warn_http_keys(r, backends, uses);
 	config_check_conditions(r, root);

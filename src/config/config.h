@@ -191,6 +191,7 @@ struct config_backend {
 	const struct config_alias *aliases;
 	size_t n_aliases;
 	enum balance_algo balance;
+	const struct config_template *hash_key; /* set for BALANCE_HASH */
 	enum config_backups backups;
 	enum config_proxy proxy_protocol;
 	enum config_protocol protocol;
@@ -346,6 +347,23 @@ static inline bool config_has_listener(const struct config *c, enum config_mode 
 
 /* Returns an algorithm's name as the configuration spells it. */
 const char *config_balance_name(enum balance_algo algo);
+
+/* Returns the key by which a route balances over a backend, or NULL for another algorithm. `r` may be NULL. */
+static inline const struct config_template *config_hash_key(
+	const struct config_route *r, const struct config_backend *b)
+{
+	return r && r->balance.is_set ? r->hash_key : b->hash_key;
+}
+
+/* Returns the key that chooses among a route's backends or copies, or NULL unless it applies to each backend. */
+static inline const struct config_template *config_route_hash_key(
+	const struct config *c, const struct config_route *r)
+{
+	for (size_t i = 0; i < config_route_n_backends(r); i++)
+		if (!config_hash_key(r, &c->backends[config_route_backend(r, i)]))
+			return NULL;
+	return config_hash_key(r, &c->backends[r->backend]);
+}
 
 /* Frees a configuration and releases its references. Accepts NULL. */
 void config_free(struct config *c);

@@ -16,7 +16,8 @@ static inline bool config_keeps_clients(const struct config_backend *b, unsigned
 {
 	unsigned algos = route_algos | 1u << b->balance;
 
-	return b->sticky.cookie || algos & (1u << BALANCE_SOURCE | 1u << BALANCE_FIRST);
+	return b->sticky.cookie ||
+	       algos & (1u << BALANCE_SOURCE | 1u << BALANCE_HASH | 1u << BALANCE_FIRST);
 }
 
 #endif

@@ -91,6 +91,7 @@ struct config_route {
 	size_t n_alpn;
 	int backend; /* index into config.backends, or CONFIG_NO_BACKEND */
 	struct config_balance balance;
+	const struct config_template *hash_key; /* set if its own algorithm is BALANCE_HASH */
 	int line;
 	const char *file;    /* of an HTTP route that is not discovered */
 	const char *of_file; /* follows `line` in messages: config_of_file() */

@@ -116,9 +116,13 @@ static void explain_server_tls(const struct tls_client *tls, FILE *out)
 static void explain_backend(
 	const struct config_backend *b, const struct config_route *route, FILE *out)
 {
+	const struct config_template *key = config_hash_key(route, b);
+
 	fprintf(out, "  backend  %s (balance %s, proxy_protocol %s)\n", b->name,
 		config_balance_name(config_route_balance(route, b->balance)),
 		proxy_names[b->proxy_protocol]);
+	if (key)
+		fprintf(out, "  hash_key %s\n", key->text);
 	if (b->tls)
 		explain_server_tls(b->tls, out);
 	if (b->sticky.cookie)

@@ -46,7 +46,8 @@ static bool explain_spread(const struct forwarding *f, const struct forwarding_r
 	const char *separator = "  spread   now over ";
 	bool has_member = false;
 
-	if (forwarding_is_behind_balancer(f, &r->arrival) &&
+	if (!config_route_hash_key(v->config, r->own.route) &&
+		forwarding_is_behind_balancer(f, &r->arrival) &&
 		forwarding_is_spread(f, r->arrival.listener, r->arrival.sni)) {
 		fputs("  spread   not by this node, because the balancer spreads the clients\n",
 			out);

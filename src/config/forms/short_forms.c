@@ -173,7 +173,7 @@ static void expand_sticky(struct config_reader *r, const config_setting_t *backe
 		r, sticky, "cookie", arena_printf(r->scratch, "aegislb-%08x", hash_text(name, 0)));
 }
 
-/* A route has its own `balance`, and its backend's name is generated. */
+/* A route has its own `balance` and `hash_key`, and its backend's name is generated. */
 static void move_backend_keys(
 	struct config_reader *r, config_setting_t *route, config_setting_t *backend)
 {
@@ -182,7 +182,7 @@ static void move_backend_keys(
 		const char *key = config_setting_name(s);
 
 		if (config_is_backend_key(key) && strcmp(key, "balance") != 0 &&
-			strcmp(key, "name") != 0)
+			strcmp(key, "hash_key") != 0 && strcmp(key, "name") != 0)
 			tree_move(r, s, backend);
 		else
 			i++;

@@ -35,6 +35,9 @@ bool config_is_header_key(const char *name);
 /* Reads a media type into a const char *. */
 config_read_fn config_read_media_type;
 
+/* Reads a template with at least one variable into a const struct config_template *. */
+config_read_fn config_read_hash_key;
+
 /* Reads the top-level list into r->config. The backends and Redis must have been read. */
 config_read_fn config_read_named_middleware;
 

@@ -12,6 +12,7 @@ enum { CONFIG_TYPES_MAX = 24 }; /* middleware types (type.h) */
 struct config_template {
 	const struct http_template_part *parts;
 	size_t n_parts;
+	const char *text;
 };
 
 struct config_strings {

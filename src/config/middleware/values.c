@@ -102,6 +102,7 @@ const struct config_template *config_read_template(
 		config_read_valid(r, s, http_is_text, "a template, without line breaks", &text);
 	if (!text)
 		return NULL;
+	template->text = text;
 	rest = span_str(text);
 	template->n_parts = count_parts(r, s, rest, for_page);
 	if (template->n_parts == SIZE_MAX)
@@ -110,6 +111,23 @@ const struct config_template *config_read_template(
 	for (size_t i = 0; i < template->n_parts; i++)
 		http_template_next(&rest, &parts[i]);
 	return template;
+}
+
+void config_read_hash_key(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	const struct config_template *key = config_read_template(r, s, false);
+	bool varies = false;
+
+	if (!key)
+		return;
+	for (size_t i = 0; i < key->n_parts; i++)
+		varies |= key->parts[i].variable != HTTP_VAR_LITERAL;
+	if (!varies)
+		config_error(r, s,
+			"is the same for every request; expected a variable such as {path}, "
+			"{header:NAME}, {cookie:NAME} or {query:NAME}%s",
+			translation_hint(r, s));
+	*(const struct config_template **)to = key;
 }
 
 void config_read_redirect_status(struct config_reader *r, const config_setting_t *s, void *to)

@@ -1,5 +1,7 @@
 #include "config/schema/backend.h"
 
+#include "config/middleware/group.h"
+#include "config/reader/misspelt.h"
 #include "config/schema/address.h"
 #include "config/schema/files.h"
 #include "config/schema/groups.h"
@@ -18,6 +20,7 @@ static const struct config_word balance_words[] = {
 	{"source", BALANCE_SOURCE},
 	{"random2", BALANCE_RANDOM2},
 	{"first", BALANCE_FIRST},
+	{"hash", BALANCE_HASH},
 	{0},
 };
 
@@ -34,6 +37,19 @@ void config_read_route_balance(struct config_reader *r, const config_setting_t *
 
 	config_read_key(r, s, &key, &algo);
 	*(struct config_balance *)to = (struct config_balance){true, (uint8_t)algo};
+}
+
+void config_check_hash_key(
+	struct config_reader *r, const config_setting_t *group, enum balance_algo algo)
+{
+	const config_setting_t *key = config_member(group, "hash_key");
+
+	if (key && algo != BALANCE_HASH)
+		config_error(
+			r, key, "needs balance = \"hash\" beside it; set that, or remove hash_key");
+	else if (!key && algo == BALANCE_HASH && !config_is_misspelt(r, group, "hash_key"))
+		config_error_missing(r, group, "hash_key",
+			"the part of the request that balance = \"hash\" uses");
 }
 
 static const struct config_word backups_words[] = {
@@ -181,6 +197,7 @@ static const struct config_key backend_keys[] = {
 		.expected = "a name",
 		CONFIG_MEMBER(config_backend, name)},
 	CONFIG_KEY_CHOICE("balance", config_backend, balance, balance_words),
+	CONFIG_KEY_OWN("hash_key", config_backend, hash_key, config_read_hash_key),
 	CONFIG_KEY_CHOICE("backups", config_backend, backups, backups_words),
 	CONFIG_KEY_CHOICE("proxy_protocol", config_backend, proxy_protocol, proxy_words),
 	CONFIG_KEY_CHOICE(
@@ -268,6 +285,7 @@ void config_read_backend(struct config_reader *r, const config_setting_t *s, voi
 	if (config_setting_is_group(s) && !config_setting_get_member(s, "servers") &&
 		!config_setting_get_member(s, "members"))
 		config_error_missing(r, s, "servers", SERVERS_EXPECTED);
+	config_check_hash_key(r, s, b->balance);
 	config_finish_backend_transport(r, s, b);
 	config_check_sources(r, s, b);
 }

@@ -258,6 +258,7 @@ static const struct config_key route_keys[] = {
 	CONFIG_KEY_SHORT("servers"),
 	CONFIG_KEY_OWN(
 		"balance", config_route, balance, config_read_route_balance, .file_only = true),
+	CONFIG_KEY_OWN("hash_key", config_route, hash_key, config_read_hash_key, .file_only = true),
 	{.name = "redirect", .type = CONFIG_OWN, .read = read_redirect, .file_only = true},
 	{.name = "respond", .type = CONFIG_OWN, .read = read_respond},
 	{.name = "files", .type = CONFIG_OWN, .read = config_read_files, .file_only = true},
@@ -341,6 +342,7 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 	};
 	config_read_group(r, s, config_with_middleware_keys(route_keys, OWNER_ROUTE, keys), route);
 	has_action = check_action(r, s);
+	config_check_hash_key(r, s, config_route_balance(route, BALANCE_ROUNDROBIN));
 	if (!config_route_action(route)->allows_labels && config_refuse_discovered(r, s))
 		return;
 	if (config_route_is_status_page(route) && !rewrites_path(route->middleware))

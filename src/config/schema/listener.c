@@ -257,6 +257,7 @@ static const struct config_key route_keys[] = {
 	CONFIG_KEY_HTTP("priority", NULL),
 	CONFIG_KEY_HTTP("forward", NULL),
 	CONFIG_KEY_HTTP("spread", NULL),
+	CONFIG_KEY_HTTP("hash_key", "use balance = \"source\""),
 	CONFIG_KEY_HTTP("paths", NULL),
 	CONFIG_KEY_HTTP("split", NULL),
 	CONFIG_KEY_HTTP("redirect", NULL),
@@ -293,6 +294,10 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 	route->of_file = config_of_file(r, s);
 	route->is_shared = config_is_shared(r, s);
 	read_stream_group(r, s, route_keys, route);
+	if (route->balance.algo == BALANCE_HASH)
+		config_error(r, config_member(s, "balance"),
+			"\"hash\" needs HTTP requests, but this listener is not in HTTP mode; use "
+			"\"source\"");
 	if (config_setting_is_group(s) && !config_member(s, "backend") &&
 		!config_is_misspelt(r, s, "backend"))
 		refuse_no_servers(r, s, "backend");

@@ -61,6 +61,13 @@ static bool is_middleware_key(const char *key)
 	return text_eq(key, "middleware");
 }
 
+static bool is_word(const config_setting_t *s, const char *word)
+{
+	const char *text = config_setting_get_string(s);
+
+	return text && strcasecmp(text, word) == 0;
+}
+
 static bool takes_copy(const config_setting_t *entry, const char *key)
 {
 	if (is_among(key, merged_keys))
@@ -68,6 +75,11 @@ static bool takes_copy(const config_setting_t *entry, const char *key)
 	if (text_eq(key, "paths") || text_eq(key, "public") || is_middleware_key(key) ||
 		config_action_find(key))
 		return false;
+	if (text_eq(key, "hash_key")) {
+		const config_setting_t *own = config_member(entry, "balance");
+
+		return !action_ignores(entry, "balance") && (!own || is_word(own, "hash"));
+	}
 	if (text_eq(key, "balance") || text_eq(key, "nodes") || text_eq(key, "spread"))
 		return !action_ignores(entry, key);
 	return !config_is_backend_key(key) ||

@@ -2,6 +2,7 @@
 
 #include "data/http/conn.h"
 #include "data/io/loop.h"
+#include "data/middleware/variables.h"
 #include "data/proxy/http2_upstream.h"
 #include "data/proxy/members/hop.h"
 #include "data/proxy/members/spread.h"
@@ -48,6 +49,7 @@ struct http *frontend_new(
 	h->start_proxy = http_proxy_handle;
 	h->divert = hop_divert;
 	h->spread = spread_begin;
+	h->hash_key = request_hash_key;
 	h->awaits_client = http_proxy_awaits_client;
 	h->evict = http_proxy_evict;
 	list_init(&h->conns);

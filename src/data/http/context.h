@@ -5,6 +5,7 @@
 
 #include "data/io/loop.h"
 
+struct config_template;
 struct http_exchange;
 struct http_proxy;
 struct match_input;
@@ -28,6 +29,9 @@ struct http {
 	enum http_diversion (*divert)(struct http_exchange *x, struct match_input *in, int route);
 	/* Sends a request to x->spread.to, once it has passed the middleware. */
 	void (*spread)(struct http_exchange *x);
+	/* Hashes a request's hash_key: see middleware/variables.h. */
+	uint64_t (*hash_key)(
+		struct http_exchange *x, struct span head, const struct config_template *key);
 	/* Find and end requests that their clients have stalled: see proxy/proxy.h. */
 	bool (*awaits_client)(const struct http_exchange *x);
 	bool (*evict)(struct http_exchange *x);

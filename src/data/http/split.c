@@ -109,12 +109,21 @@ static uint32_t hash_source(const struct addr *client, uint32_t total)
 	return (uint32_t)((hash >> 32) * total >> 32);
 }
 
+uint64_t http_route_key(struct http_exchange *x, const struct config_route *r, struct span head)
+{
+	const struct config_template *key =
+		config_route_hash_key(http_exchange_generation(x)->config, r);
+
+	return key ? x->conn->http->hash_key(x, head, key) : 0;
+}
+
 /* Picks by weight among the backends whose state is `best`. */
-static size_t draw(const struct http_exchange *x, struct config_split *split,
-	const struct candidate *all, size_t n, enum state best)
+static size_t draw(struct http_exchange *x, struct config_split *split, const struct candidate *all,
+	size_t n, enum state best, struct span head)
 {
 	uint32_t ends[CONFIG_SHARES_MAX], total = 0, point;
 	const struct config_route *route = &http_exchange_listener(x)->routes[x->route];
+	uint64_t key = http_route_key(x, route, head);
 	bool by_source = true;
 	size_t chosen = 0;
 
@@ -124,7 +133,9 @@ static size_t draw(const struct http_exchange *x, struct config_split *split,
 		by_source &= config_route_balance(route, all[i].conf->balance) == BALANCE_SOURCE;
 	}
 	BUG_ON(total == 0);
-	if (by_source)
+	if (key) /* mixed, so that a backend gets keys from all over its ring */
+		point = (uint32_t)((prng_mix(key) >> 32) * total >> 32);
+	else if (by_source)
 		point = hash_source(&x->client, total);
 	else
 		point = interleave(
@@ -135,7 +146,7 @@ static size_t draw(const struct http_exchange *x, struct config_split *split,
 	return chosen;
 }
 
-int http_split_choose(const struct http_exchange *x, struct config_split *split, struct span head)
+int http_split_choose(struct http_exchange *x, struct config_split *split, struct span head)
 {
 	const struct snapshot *snapshot = loop_snapshot(x->conn->loop);
 	const struct generation *g = http_exchange_generation(x);
@@ -155,6 +166,6 @@ int http_split_choose(const struct http_exchange *x, struct config_split *split,
 	}
 	chosen = find_session(x, all, n, best, head);
 	if (chosen == n)
-		chosen = draw(x, split, all, n, best);
+		chosen = draw(x, split, all, n, best, head);
 	return split->shares[chosen].backend;
 }

@@ -2,6 +2,7 @@
 
 #include "data/http/origin.h"
 #include "data/io/loop.h"
+#include "data/upstream/balancer.h"
 #include "http/bytes.h"
 #include "http/cookie.h"
 #include "http/query.h"
@@ -298,6 +299,22 @@ struct span request_expand(struct http_exchange *x, struct span head,
 	for (size_t i = 0; i < template->n_parts; i++)
 		put_part(&w, x, head, &template->parts[i], status);
 	return result_of(&w);
+}
+
+uint64_t request_hash_key(
+	struct http_exchange *x, struct span head, const struct config_template *key)
+{
+	struct wire_writer w = wire_write(x->conn->loop->scratch, LOOP_SCRATCH_BYTES);
+	bool has_value = false;
+
+	for (size_t i = 0; i < key->n_parts; i++) {
+		size_t before = wire_written(&w);
+
+		put_part(&w, x, head, &key->parts[i], 0);
+		has_value |=
+			key->parts[i].variable != HTTP_VAR_LITERAL && wire_written(&w) > before;
+	}
+	return has_value ? balancer_hash(span_of(w.start, wire_written(&w))) : 0;
 }
 
 struct span request_expand_location(struct http_exchange *x, struct span head,

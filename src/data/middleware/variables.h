@@ -23,6 +23,10 @@ void request_write_url(
 struct span request_expand(struct http_exchange *x, struct span head,
 	const struct config_template *template, unsigned status);
 
+/* Returns the balancer_hash() of an expanded template, or 0 if all its variables are empty. */
+uint64_t request_hash_key(
+	struct http_exchange *x, struct span head, const struct config_template *key);
+
 /* Expands a template for a Location header. The client's text cannot lead to another site. */
 struct span request_expand_location(struct http_exchange *x, struct span head,
 	const struct config_template *template, unsigned status);

@@ -686,6 +686,9 @@ bool http_proxy_begin(struct http_exchange *x, struct span bytes)
 bool http_proxy_handle(struct http_exchange *x, const struct config_route *route, struct span bytes)
 {
 	bool to_status_page = config_route_is_status_page(route);
+	const struct config_template *template =
+		to_status_page ? NULL : config_hash_key(route, proxy_backend(x));
+	uint64_t key = template ? x->conn->http->hash_key(x, bytes, template) : 0;
 	bool ok;
 
 	if (to_status_page)
@@ -697,6 +700,8 @@ bool http_proxy_handle(struct http_exchange *x, const struct config_route *route
 		ok = http_proxy_begin(x, bytes);
 	x->proxy->to_status_page = to_status_page;
 	x->proxy->dispatch.choice.balance = route->balance;
+	if (key)
+		balancer_set_key(&x->proxy->dispatch.choice, key);
 	return ok;
 }
 

@@ -10,18 +10,34 @@ enum {
 	CHOICES_MAX = 8,
 };
 
-/* Hashes the client's address for balance = "source". The key is not secret, because the result must be
- * the same on every node and after a restart. A client with many addresses can therefore target one
- * server; only the per-source limits restrain that. */
-static uint64_t hash_for_balance(const struct addr *client)
+/* The hash has no secret, because the result must be the same on every node and after a restart. A client
+ * that chooses its address or key can therefore target one server; only the limits restrain that. */
+uint64_t balancer_hash(struct span text)
 {
 	static const uint8_t key[crypto_shorthash_KEYBYTES] = "aegislb balance";
-	uint8_t source[ADDR_SOURCE_BYTES];
 	uint64_t hash;
 
+	crypto_shorthash((uint8_t *)&hash, text.p, text.n, key);
+	return hash ? hash : 1;
+}
+
+static uint64_t hash_address(const struct addr *client)
+{
+	uint8_t source[ADDR_SOURCE_BYTES];
+
 	addr_source_key(client, source);
-	crypto_shorthash((uint8_t *)&hash, source, sizeof(source), key);
-	return hash;
+	return balancer_hash(span_of(source, sizeof(source)));
+}
+
+/* A request with a key uses the ring of balance = "source", and one without takes its turn. */
+static inline enum balance_algo algo_for(
+	const struct snapshot_backend *b, const struct balancer_state *ch)
+{
+	enum balance_algo algo = balancer_algo(b, ch->balance);
+
+	if (algo != BALANCE_HASH)
+		return algo;
+	return ch->has_key ? BALANCE_SOURCE : BALANCE_ROUNDROBIN;
 }
 
 /* Updates the indexes in tried[] after a snapshot change, which may move or remove servers. */
@@ -113,7 +129,7 @@ static uint64_t ticket_of(
 static struct balance_draw draw_for(struct loop *loop, const struct snapshot_backend *b,
 	_Atomic uint64_t *cursor, const struct addr *client, struct balancer_state *ch)
 {
-	enum balance_algo algo = balancer_algo(b, ch->balance);
+	enum balance_algo algo = algo_for(b, ch);
 	struct balance_draw d = {
 		.active = loop->load->active,
 		.tried = ch->tried,
@@ -127,7 +143,7 @@ static struct balance_draw draw_for(struct loop *loop, const struct snapshot_bac
 	else
 		d.ticket = prng_next(&loop->prng);
 	if (algo == BALANCE_SOURCE)
-		d.source_hash = hash_for_balance(client);
+		d.source_hash = ch->has_key ? ch->ticket : hash_address(client);
 	else if (algo == BALANCE_RANDOM2)
 		d.random = prng_next(&loop->prng);
 	return d;
@@ -159,13 +175,12 @@ static int find_preferred(const struct snapshot_backend *b, const struct balance
 static inline __attribute__((always_inline)) int pick(const struct snapshot_backend *b,
 	const struct balancer_state *ch, const struct balance_draw *draw)
 {
-	int i = b->plan ? balance_pick_by(b->plan, balancer_algo(b, ch->balance), draw)
-			: BALANCE_NONE;
+	int i = b->plan ? balance_pick_by(b->plan, algo_for(b, ch), draw) : BALANCE_NONE;
 
 	if (i != BALANCE_NONE)
 		return i;
 	if (b->backup_plan)
-		return balance_pick_by(b->backup_plan, balancer_algo(b, ch->balance), draw);
+		return balance_pick_by(b->backup_plan, algo_for(b, ch), draw);
 	for (size_t k = b->backups_begin; k < b->backups_end; k++)
 		if (!is_ruled_out(b, ch, k))
 			return (int)k;
@@ -178,7 +193,7 @@ static __attribute__((noinline)) int pick_despite_ejections(struct loop *loop,
 	const struct snapshot_backend *b, const struct balancer_state *ch,
 	const struct balance_draw *draw)
 {
-	enum balance_algo algo = balancer_algo(b, ch->balance);
+	enum balance_algo algo = algo_for(b, ch);
 	struct balance_draw trial = *draw;
 	int i;
 
@@ -252,7 +267,7 @@ bool balancer_binds(const struct snapshot_backend *b, const struct balancer_stat
 	const struct snapshot_server *s)
 {
 	return (ch->has_preferred && snapshot_server_has_hash(s, ch->preferred)) ||
-	       balancer_algo(b, ch->balance) == BALANCE_SOURCE;
+	       algo_for(b, ch) == BALANCE_SOURCE;
 }
 
 bool balancer_may_move(struct loop *loop, uint16_t backend, struct balancer_state *ch,
@@ -261,7 +276,7 @@ bool balancer_may_move(struct loop *loop, uint16_t backend, struct balancer_stat
 	const struct snapshot *v = loop_snapshot(loop);
 	const struct snapshot_backend *b = &v->backends[backend];
 
-	if (balancer_binds(b, ch, s) || balancer_algo(b, ch->balance) == BALANCE_FIRST)
+	if (balancer_binds(b, ch, s) || algo_for(b, ch) == BALANCE_FIRST)
 		return snapshot_moves_bound_clients(b, s, ch->host_id);
 	translate_tried(ch, v, b);
 	for (size_t i = 0; i < b->backups_end; i++)

@@ -32,13 +32,13 @@ struct balancer_host {
 
 /* State kept between attempts. Starts zeroed. */
 struct balancer_state {
-	uint64_t ticket;	  /* the round-robin position */
+	uint64_t ticket;	  /* the round-robin position, or with has_key the key's hash */
 	uint64_t snapshot_number; /* the snapshot that tried[] indexes */
 	uint32_t tried_ids[BALANCER_TRIES_MAX];
 	uint16_t tried[BALANCER_TRIES_MAX]; /* indexes into the backend's servers */
 	uint8_t n_tried;
 	bool is_request; /* ejections apply only to HTTP requests */
-	bool has_ticket;
+	bool has_ticket, has_key;
 	bool has_preferred;
 	uint32_t host_id;	       /* of a request; see outlier_host_id() */
 	struct config_balance balance; /* the route's algorithm */
@@ -63,7 +63,17 @@ static inline enum balance_algo balancer_algo(
 	return b->conf->balance;
 }
 
-/* Tests whether a cookie or the client's address binds it to its server. */
+/* Hashes a client's address or a request's key, in the same way on every node. Never returns 0. */
+uint64_t balancer_hash(struct span text);
+
+/* Binds a request to the server for its hash_key. It then takes no turn from the requests that have none. */
+static inline void balancer_set_key(struct balancer_state *ch, uint64_t hash)
+{
+	ch->ticket = hash;
+	ch->has_ticket = ch->has_key = true;
+}
+
+/* Tests whether a cookie, a key or the client's address binds it to its server. */
 bool balancer_binds(const struct snapshot_backend *b, const struct balancer_state *ch,
 	const struct snapshot_server *s);
 

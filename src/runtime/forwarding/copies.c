@@ -114,10 +114,15 @@ uint64_t forwarding_copy_by_turn(
 uint64_t forwarding_copy_by_client(const struct forwarding_copies *list, const struct addr *client)
 {
 	uint8_t source[ADDR_SOURCE_BYTES];
-	uint64_t hash, best = 0, node = 0;
 
 	addr_source_key(client, source);
-	hash = fnv64(FNV64_START, span_of(source, sizeof(source)));
+	return forwarding_copy_by_hash(list, fnv64(FNV64_START, span_of(source, sizeof(source))));
+}
+
+uint64_t forwarding_copy_by_hash(const struct forwarding_copies *list, uint64_t hash)
+{
+	uint64_t best = 0, node = 0;
+
 	for (const struct forwarding_copy *c = list->all; c < list->all + list->n; c++) {
 		uint64_t score = prng_mix(hash ^ prng_mix(c->node));
 

@@ -43,6 +43,9 @@ uint64_t forwarding_copy_by_turn(
  * that loses its servers move. An ejected copy keeps its clients until it declines their requests. */
 uint64_t forwarding_copy_by_client(const struct forwarding_copies *list, const struct addr *client);
 
+/* Does the same for the hash of a key. */
+uint64_t forwarding_copy_by_hash(const struct forwarding_copies *list, uint64_t hash);
+
 /* Tests whether this node's route and the same route of a member's listener both have `spread`. */
 bool forwarding_spreads_to(const struct forwarding_listener *to, const struct config_listener *l,
 	const struct config_route *r);

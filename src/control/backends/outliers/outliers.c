@@ -240,8 +240,9 @@ static const struct backend *backend_at(const struct outliers *all, uint16_t slo
 
 static bool binds_clients(const struct snapshot_backend *b)
 {
-	return b->conf->sticky.cookie || b->conf->balance == BALANCE_SOURCE ||
-	       b->route_algos & 1u << BALANCE_SOURCE;
+	unsigned algos = b->route_algos | 1u << b->conf->balance;
+
+	return b->conf->sticky.cookie || algos & (1u << BALANCE_SOURCE | 1u << BALANCE_HASH);
 }
 
 static bool has_one_host(const struct backend *b)

@@ -271,6 +271,22 @@ static uint64_t sum_servers(const struct subsystems *deps, const struct backend 
 	return sum;
 }
 
+/* A site's `balance` belongs to its route, so the routes decide if they all agree. */
+static enum balance_algo algorithm_in_use(const struct backend *b)
+{
+	enum balance_algo algo = b->conf->balance;
+
+	for (const struct backend_route *at = b->http_routes; at; at = at->next) {
+		enum balance_algo own =
+			config_route_balance(&at->listener->routes[at->index], b->conf->balance);
+
+		if (at != b->http_routes && own != algo)
+			return b->conf->balance;
+		algo = own;
+	}
+	return algo;
+}
+
 static const char *backend_algorithm(enum balance_algo algo)
 {
 	switch (algo) {
@@ -284,6 +300,8 @@ static const char *backend_algorithm(enum balance_algo algo)
 		return "random";
 	case BALANCE_FIRST:
 		return "first";
+	case BALANCE_HASH:
+		return "hash";
 	}
 	return "";
 }
@@ -334,7 +352,7 @@ static void put_backend_state(
 	number(r, STAT_CHKDOWN, b->times_down);
 	number(r, STAT_LASTCHG, seconds_since(b->last_change));
 	number(r, STAT_DOWNTIME, down_us / 1000000);
-	text(r, STAT_ALGO, backend_algorithm(b->conf->balance));
+	text(r, STAT_ALGO, backend_algorithm(algorithm_in_use(b)));
 	zeros(r, STAT_AGG_SERVER_STATUS, STAT_AGG_CHECK_STATUS);
 }
 

@@ -4,6 +4,7 @@
 #include "ctl/import/haproxy/internal.h"
 
 #include <arpa/inet.h>
+#include <strings.h>
 
 #define CHECK_FLAGS "check-ssl|no-check-ssl|check-send-proxy|no-check-send-proxy"
 #define TLS_OPTIONS "verify|verifyhost|ca-file|crt|sni|alpn|ssl-min-ver|ssl-max-ver"
@@ -394,6 +395,59 @@ static void add_server(struct builder *b, struct hap_line *own)
 	hap_report_words(h, line);
 }
 
+/* Returns the hash_key for `balance uri`, `hdr(NAME)`, `url_param NAME` or `hash EXPRESSION`, or NULL. */
+static const char *hash_key_of(struct builder *b, const struct hap_line *line)
+{
+	struct haproxy *h = b->h;
+	const char *algorithm = line->w[1], *fetch;
+
+	if (hap_eq(algorithm, "uri")) {
+		const char *length = hap_option(line, 2, "len"),
+			   *depth = hap_option(line, 2, "depth");
+
+		hap_skip(line, 2, "path-only", "");
+		if (length || depth)
+			hap_differs(h, line,
+				"len and depth: the whole path is hashed, so paths that start "
+				"alike can get different servers");
+		return hap_flag(line, 2, "whole") ? "{uri}" : "{path}";
+	}
+	if (text_starts(algorithm, "hdr("))
+		fetch = arena_printf(h->a, "req.f%s", algorithm);
+	else if (hap_eq(algorithm, "url_param"))
+		fetch = arena_printf(h->a, "url_param(%s)", hap_word(line, 2));
+	else
+		fetch = hap_word(line, 2);
+	if (hap_flag(line, 2, "use_domain_only"))
+		hap_differs(h, line,
+			"use_domain_only: the whole value is hashed, so each subdomain can get "
+			"another server");
+	if (hap_flag(line, 3, "check_post")) {
+		hap_take_rest(line, 3);
+		hap_differs(h, line,
+			"check_post: the body is not searched, so such requests use round-robin");
+	}
+	return hap_template(b->l, NULL, arena_printf(h->a, "%%[%s]", fetch));
+}
+
+static void set_hash(struct builder *b, const struct hap_line *line, struct conf *backend)
+{
+	const char *key = b->l->http ? hash_key_of(b, line) : NULL;
+
+	if (!key || key[0] != '{') {
+		hap_take_rest(line, 2);
+		hap_differs(b->h, line, "aegislb cannot hash by this%s, and uses round-robin",
+			b->l->http ? "" : " in TCP mode");
+		return;
+	}
+	conf_string(backend, "balance", "hash");
+	conf_string(backend, "hash_key", key);
+	if (strcasecmp(key, "{header:X-Forwarded-For}") == 0)
+		hap_differs(b->h, line,
+			"only the received header is hashed; for the client's address, write "
+			"balance = \"source\"");
+}
+
 static void set_balance(struct builder *b, struct conf *backend)
 {
 	struct haproxy *h = b->h;
@@ -435,6 +489,8 @@ static void set_balance(struct builder *b, struct conf *backend)
 		conf_string(backend, "balance", algorithm);
 	else if (hap_among(algorithm, "random|random(2)"))
 		conf_string(backend, "balance", "random2");
+	else if (hap_among(algorithm, "uri|hdr(*|url_param|hash"))
+		set_hash(b, line, backend);
 	else if (!hap_among(algorithm, "roundrobin|static-rr"))
 		hap_differs(h, line, "aegislb has no such algorithm, and uses round-robin");
 }

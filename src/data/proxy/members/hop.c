@@ -1,4 +1,5 @@
 #include "data/proxy/members/hop.h"
+#include "data/http/split.h"
 
 #include "base/asan.h"
 #include "base/wire.h"
@@ -485,7 +486,8 @@ static __attribute__((noinline)) bool stays_despite_ejection(struct http_exchang
 		return true;
 	if (outlier_leaves(&b->ejection.leavers, outlier_host_id(in->request->host.host)))
 		return cookie == HOP_COOKIE_LOCAL && hop_keeps_cookie(in, b);
-	return cookie == HOP_COOKIE_LOCAL || algo == BALANCE_SOURCE || !hop_is_spread(x) ||
+	return cookie == HOP_COOKIE_LOCAL || algo == BALANCE_SOURCE ||
+	       http_route_key(x, r, in->bytes) || !hop_is_spread(x) ||
 	       snapshot_admits_trial(&b->ejection, prng_mix(x->conn->sequence));
 }
 

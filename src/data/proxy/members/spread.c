@@ -4,6 +4,7 @@
 #include "data/http/account.h"
 #include "data/http/chain.h"
 #include "data/http/maintenance.h"
+#include "data/http/split.h"
 #include "data/proxy/attempt.h"
 #include "data/proxy/members/hop.h"
 #include "data/proxy/members/hop_choice.h"
@@ -15,11 +16,12 @@
 /* --- choosing the node --- */
 
 /* Tests for a request that asks about this node's copy, or for which a balancer has already chosen among the
- * copies. */
-static bool is_meant_for_this_node(struct http_exchange *x, const struct match_input *in)
+ * copies. A balancer cannot see a request's key, so its choice does not count then. */
+static bool is_meant_for_this_node(
+	struct http_exchange *x, const struct match_input *in, uint64_t key)
 {
 	return http_has_test_agent(x, in->bytes) || http_is_member_check(x, in->bytes) ||
-	       hop_is_spread(x);
+	       (!key && hop_is_spread(x));
 }
 
 static bool balances_by_source(const struct match_input *in, const struct config_route *r)
@@ -50,7 +52,7 @@ static uint64_t authenticated_by(const struct http_exchange *x, const struct for
 }
 
 static uint64_t choose_copy(struct http_exchange *x, const struct match_input *in, int route,
-	const struct forwarding_copies *copies)
+	const struct forwarding_copies *copies, uint64_t key)
 {
 	const struct config_route *r = &in->listener->routes[route];
 	uint64_t bound = authenticated_by(x, forwarding_of(in->snapshot));
@@ -62,6 +64,8 @@ static uint64_t choose_copy(struct http_exchange *x, const struct match_input *i
 		if (copies->all[i].node == bound && copies->all[i].servers > 0 &&
 			copies->all[i].share > 0)
 			return bound;
+	if (key)
+		return forwarding_copy_by_hash(copies, key);
 	if (balances_by_source(in, r))
 		return forwarding_copy_by_client(copies, &x->client);
 	return forwarding_copy_by_turn(copies,
@@ -76,11 +80,12 @@ static uint64_t choose_node(struct http_exchange *x, struct match_input *in, int
 	const struct config_route *r = &in->listener->routes[route];
 	const struct config_backend *b = hop_cookie_backend(in, r);
 	struct forwarding_copy own = forwarding_own_copy(in->snapshot, in->generation, r);
+	uint64_t key = http_route_key(x, r, in->bytes);
 	struct forwarding_copies copies;
 	struct forwarding_choice usual;
 	bool is_served_here;
 
-	if (x->spread.is_off || is_meant_for_this_node(x, in))
+	if (x->spread.is_off || is_meant_for_this_node(x, in, key))
 		return 0;
 	if (is_usable && b->sticky.cookie && hop_read_cookie(in, b) == HOP_COOKIE_LOCAL &&
 		!config_route_leaves_out(r, in->generation->config->node))
@@ -101,7 +106,7 @@ static uint64_t choose_node(struct http_exchange *x, struct match_input *in, int
 	own.node = forwarding_of(in->snapshot)->self;
 	if (is_served_here)
 		forwarding_add_copy(&copies, own);
-	return choose_copy(x, in, route, &copies);
+	return choose_copy(x, in, route, &copies, key);
 }
 
 bool spread_choose(struct http_exchange *x, struct match_input *in, int route, bool is_usable,

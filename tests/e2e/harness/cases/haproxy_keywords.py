@@ -34,7 +34,8 @@ NO_EFFECT = {
 }
 
 # These get a note that names one of the general differences in doc/import.md.
-GENERAL = {"directive": "hash-type", "timeout": "client-hs http-keep-alive server-fin", "stats": "admin"}
+GENERAL = {"directive": "hash-type", "timeout": "client-hs http-keep-alive server-fin", "stats": "admin",
+           "balance": "uri"}
 
 # HAProxy 2.6 refuses these. The importer reads each as a keyword that is compared.
 OTHER_SPELLINGS = {

@@ -171,7 +171,7 @@ class Editor:
     def remove(self, key):
         holder, (group, _, name) = self.choice(self.holders_of(key)), key.rpartition(".")
         del holder[name]
-        for kind in {"type", "provider"} & needs_of(key).keys():
+        for kind in {"type", "provider", "balance"} & needs_of(key).keys():
             if isinstance(needs_of(key)[kind], str):  # that type may require the key
                 holder[kind] = next(value for value in values_of(f"{group}.{kind}") if value != holder[kind])
 

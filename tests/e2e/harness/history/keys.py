@@ -129,6 +129,8 @@ VALUES = {
     "error_pages.redirect": ["/one", "/two"],
     **dict.fromkeys(["routes.middleware", "listeners.middleware"], [["m1"], ["m2", "m1"]]),
 
+    "balance": ["roundrobin", "leastconn", "source", "random2", "first"],  # "hash" comes with its key
+    "hash_key": ["{path}", "{client_ip}"],
     "source": [["127.0.0.5"], ["127.0.0.6"]], "retry_on": [[418], [502]], "queue": [{"length": 5}, {"timeout": "9s"}],
     "restart_wait": ["20ms", "40ms"],  # the probes of a backend without servers wait this long
     "sticky": [{"cookie": "lb1"}, {"cookie": "lb2"}, True, False], "sticky.cookie": ["lb1", "lb2"],
@@ -178,7 +180,7 @@ _WHATSAPP = {"type": "whatsapp", "token_file": "@files/one.token", "phone_number
 # What a key needs in its group. A tuple lists the values that will do, and ... accepts any value that is set.
 NEEDS = {
     "mirror_after": {"mirror": True}, "client_address": {"trusted_proxies": ...},
-    "pass_forwarded": {"forwarded_headers": ...}, "exact": {"path": ...},
+    "pass_forwarded": {"forwarded_headers": ...}, "exact": {"path": ...}, "hash_key": {"balance": "hash"},
     **dict.fromkeys(["client_auth", "client_crl", "client_header"], {"client_ca": ...}),
     "tls.key": {"certificate": ...}, "program": {"provider": "exec"},
     "dns.token_file": {"provider": "cloudflare", "api_url": ...},

@@ -102,7 +102,7 @@ Test(config_backend, unknown_choices_are_refused)
 	case_backend_errors("balance = \"roundrobbin\"; proxy_protocol = \"v3\"; on_down = "
 			    "\"drop\"; on_removed = 1;",
 		"t.conf:1: backends[0].balance: found \"roundrobbin\"; expected \"roundrobin\", "
-		"\"leastconn\", \"source\", \"random2\" or \"first\"; did you mean "
+		"\"leastconn\", \"source\", \"random2\", \"first\" or \"hash\"; did you mean "
 		"\"roundrobin\"?\n"
 		"t.conf:1: backends[0].proxy_protocol: found \"v3\"; expected \"off\", \"v1\" or "
 		"\"v2\"\n"

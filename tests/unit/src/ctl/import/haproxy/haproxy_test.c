@@ -70,11 +70,35 @@ Test(import_haproxy, health_checks)
 	CHECK(examples);
 }
 
+#define BALANCE "server b 192.0.2.2:80 check\nbalance "
+
+Test(import_haproxy, balancing_by_a_key)
+{
+	static const struct example examples[] = {
+		{WEB BALANCE "uri", 0, "\"{path}\"", ""},
+		{WEB BALANCE "uri path-only whole", 0, "\"{uri}\"", ""},
+		{WEB BALANCE "uri len 8 depth 2", 1, "\"{path}\"", "len and depth"},
+		{WEB BALANCE "hdr(X-Tenant)", 0, "\"{header:X-Tenant}\"", ""},
+		{WEB BALANCE "hdr(Host) use_domain_only", 1, "\"{host}\"", "use_domain_only: the"},
+		{WEB BALANCE "hdr(x-forwarded-for)", 1, "\"hash\"", "only the received header"},
+		{WEB BALANCE "url_param room", 0, "\"{query:room}\"", ""},
+		{WEB BALANCE "url_param room check_post 64", 1, "\"{query:room}\"",
+			"check_post: the"},
+		{WEB BALANCE "url_param a[]", 1, "", "cannot hash by this"},
+		{WEB BALANCE "url_param", 1, "", "cannot hash by this"},
+		{WEB BALANCE "hash req.cook(sid)", 0, "\"{cookie:sid}\"", ""},
+		{WEB BALANCE "hash str(a)", 1, "", "cannot hash by this"},
+		{TCP BALANCE "uri", 1, "", "in TCP mode"},
+	};
+
+	CHECK(examples);
+}
+
 Test(import_haproxy, differences_are_reported_and_access_is_closed)
 {
 	static const struct example examples[] = {
-		{WEB "server b 192.0.2.2:80 check\nbalance uri", 1, "",
-			"in:7: differs: balance uri"},
+		{WEB "server b 192.0.2.2:80 check\nbalance rdp-cookie", 1, "",
+			"in:7: differs: balance rdp-cookie"},
 		{WEB "frobnicate 1", 1, "# Review", "in:6: differs: frobnicate: unknown"},
 		{WEB "reqideny ^GET\\ /x", 1, "status = 503", "in:6: differs"},
 		{WEB "http-request set-src hdr(X-IP)\nhttp-request deny unless { src 10.0.0.0/8 }",

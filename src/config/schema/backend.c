@@ -39,12 +39,12 @@ void config_read_route_balance(struct config_reader *r, const config_setting_t *
 	*(struct config_balance *)to = (struct config_balance){true, (uint8_t)algo};
 }
 
-void config_check_hash_key(
-	struct config_reader *r, const config_setting_t *group, enum balance_algo algo)
+void config_check_hash_key(struct config_reader *r, const config_setting_t *group,
+	enum balance_algo algo, const struct config_template *valid_key)
 {
 	const config_setting_t *key = config_member(group, "hash_key");
 
-	if (key && algo != BALANCE_HASH)
+	if (valid_key && algo != BALANCE_HASH)
 		config_error(
 			r, key, "needs balance = \"hash\" beside it; set that, or remove hash_key");
 	else if (!key && algo == BALANCE_HASH && !config_is_misspelt(r, group, "hash_key"))
@@ -285,7 +285,7 @@ void config_read_backend(struct config_reader *r, const config_setting_t *s, voi
 	if (config_setting_is_group(s) && !config_setting_get_member(s, "servers") &&
 		!config_setting_get_member(s, "members"))
 		config_error_missing(r, s, "servers", SERVERS_EXPECTED);
-	config_check_hash_key(r, s, b->balance);
+	config_check_hash_key(r, s, b->balance, b->hash_key);
 	config_finish_backend_transport(r, s, b);
 	config_check_sources(r, s, b);
 }

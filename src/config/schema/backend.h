@@ -19,7 +19,7 @@ void config_read_backend(struct config_reader *r, const config_setting_t *s, voi
 void config_read_route_balance(struct config_reader *r, const config_setting_t *s, void *to);
 
 /* Reports an error unless a backend or route has both balance = "hash" and hash_key, or neither. */
-void config_check_hash_key(
-	struct config_reader *r, const config_setting_t *group, enum balance_algo algo);
+void config_check_hash_key(struct config_reader *r, const config_setting_t *group,
+	enum balance_algo algo, const struct config_template *valid_key);
 
 #endif

@@ -342,7 +342,8 @@ static void read_route(struct config_reader *r, const config_setting_t *s, void 
 	};
 	config_read_group(r, s, config_with_middleware_keys(route_keys, OWNER_ROUTE, keys), route);
 	has_action = check_action(r, s);
-	config_check_hash_key(r, s, config_route_balance(route, BALANCE_ROUNDROBIN));
+	config_check_hash_key(
+		r, s, config_route_balance(route, BALANCE_ROUNDROBIN), route->hash_key);
 	if (!config_route_action(route)->allows_labels && config_refuse_discovered(r, s))
 		return;
 	if (config_route_is_status_page(route) && !rewrites_path(route->middleware))

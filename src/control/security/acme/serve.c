@@ -84,6 +84,22 @@ static bool was_issued_by_acme(const struct acme *a, const char *name)
 	return false;
 }
 
+/* The copy of a removed file serves a name only until the certificate that a peer renews for it has arrived. Returns
+ * that certificate, or else `cert`. */
+static struct cert *replace_file_copy(
+	const struct selection *s, struct cert *cert, const char *name)
+{
+	const struct entry *e = s->acme->entries;
+
+	while (e && !(e->is_from_file && e->cert == cert))
+		e = e->next;
+	for (e = e ? s->acme->entries : NULL; e; e = e->next)
+		if (e->cert && s->now < e->cert->not_after && cert_covers(e->cert, name) &&
+			peers_want(s->acme, e))
+			return e->cert;
+	return cert;
+}
+
 /* Selects a spare certificate for `name`, if the name has none yet. An internal one serves only
  * until the first order succeeds, and never stands in for a failed renewal. */
 static void cover_name(struct selection *s, const char *name)
@@ -93,7 +109,7 @@ static void cover_name(struct selection *s, const char *name)
 	if (!best && s->n_spare > s->n_not_internal && !was_issued_by_acme(s->acme, name))
 		best = best_spare(s, name, s->n_not_internal, s->n_spare);
 	if (best && s->n < SELECTED_MAX && !is_covered(s, name))
-		s->certs[s->n++] = best;
+		s->certs[s->n++] = replace_file_copy(s, best, name);
 }
 
 /* Until a wildcard has a certificate, the hosts below it keep their own. */

@@ -331,10 +331,10 @@ class World(contextlib.ExitStack):
             assert "in use" in (reply := node.ask("reload")), reply
 
     def apply(self, tree):
-        """Uses --force, because a random edit may well break a host."""
+        """Uses --force and --yes, because a random edit may well break a host or restore a user."""
         def rows():
             return [row for node in self.nodes for entry in node.show("shared")["shared"] for row in entry["nodes"]]
         wait_until(lambda: sum(row["alive"] for row in rows()) == 4, 60, "the pair to form")
         file = self.nodes[0].write("web.conf", {key: value for key, value in tree.items() if key != "cluster"})
-        self.nodes[0].control("apply", "--force", "--key", self.files / "admin.key", "web", file)
+        self.nodes[0].control("apply", "--force", "--yes", "--key", self.files / "admin.key", "web", file)
         wait_until(lambda: {row["state"] for row in rows()} == {"current"}, 60, "both nodes to run the revision")

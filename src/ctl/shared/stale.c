@@ -5,9 +5,11 @@
 #include "ctl/conf_tokens.h"
 #include "ctl/shared/draft.h"
 #include "ctl/shared/written.h"
+#include "textbuf/textbuf.h"
 
 #include <sodium.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 enum { PAST_MAX = 10 };
 
@@ -15,6 +17,7 @@ enum { PAST_MAX = 10 };
 struct past {
 	uint64_t times_ms[PAST_MAX];
 	struct revision_content contents[PAST_MAX];
+	bool is_rollback[PAST_MAX];
 	size_t n;
 	bool is_loaded;
 	bool is_partial; /* it has revisions, but not the first one */
@@ -35,6 +38,7 @@ static void load_past(const struct session *s, struct past *ret)
 		id = (struct revision_id){0};
 		if (r && session_trusts(s, r) &&
 			!revision_open(r, s->keys, s->n_keys, &ret->contents[ret->n])) {
+			ret->is_rollback[ret->n] = r->header.restores != 0;
 			ret->times_ms[ret->n++] = r->header.time_ms;
 			id = r->header.parent;
 			ret->is_partial = !sodium_is_zero(id.bytes, sizeof(id.bytes));
@@ -71,50 +75,86 @@ static bool has_line(const struct revision_file *f, struct span line)
 	return false;
 }
 
-/* Returns the users file with this path, or for NULL the strings of all `auth.entries` as the lines of one.
- * Returns NULL if the revision has none. */
-static const struct revision_file *find_users(
-	struct arena *a, const struct revision_content *c, const char *path)
+/* Returns the strings of all `auth.entries` as a file. Each line starts with its place, which consists of the names,
+ * hosts and paths of the groups around it, and ends with a tab. A place also gets a line of its own. */
+static const struct revision_file *entries_of(struct arena *a, const struct revision_content *c)
 {
+	struct revision_file *file = arena_alloc(a, sizeof(*file));
 	struct conf_tokens tokens = {.rest = c->files[0].data};
-	struct revision_file *file;
+	const char *places[CONF_DEPTH_MAX] = {""};
+	struct textbuf lines = {0};
+	unsigned depth = 0; /* of the latest key */
 	struct conf_token t;
-	char *text, *end;
 
-	if (path)
-		return revision_find_file(c, path);
-	end = text = arena_alloc(a, tokens.rest.n + 2);
-	while (conf_next_token(&tokens, &t))
-		if (t.kind == CONF_STRING && conf_is_one_of(t.key, " entries ") &&
-			conf_is_one_of(t.section, " auth "))
-			end = stpcpy(mempcpy(end, t.text.p, t.text.n), "\n");
-	file = arena_alloc(a, sizeof(*file));
-	file->data = span_str(text);
-	return text[0] ? file : NULL;
+	for (bool follows_key = false; conf_next_token(&tokens, &t);
+		follows_key = t.kind == CONF_KEY) {
+		depth = depth > tokens.depth ? tokens.depth : depth;
+		for (; t.kind == CONF_KEY && depth < tokens.depth; depth++)
+			places[depth + 1] = places[depth];
+		if (t.kind != CONF_STRING)
+			continue;
+		if (follows_key && conf_is_one_of(t.key, " name host path "))
+			places[depth] = arena_printf(a, "%.1024s %.*s", places[depth],
+				(int)t.text.n, (const char *)t.text.p);
+		if (conf_is_one_of(t.key, " entries ") && conf_is_one_of(t.section, " auth "))
+			textbuf_fmt(&lines, "%s\t\n%s\t%.*s\n", places[depth], places[depth],
+				(int)t.text.n, (const char *)t.text.p);
+	}
+	file->data = span_str(arena_printf(a, "%.*s", (int)lines.len, lines.len ? lines.buf : ""));
+	textbuf_release(&lines);
+	return file;
 }
 
-/* Tests whether `file` has a user's line that its newest copy lacks, and an earlier one had. If the file
- * predates the whole history, the copy that had the line is gone. */
+/* Tests whether a revision has removed the line. A rollback does not count, because it only takes back an apply
+ * that is often repeated, and neither does a revision without that file or place. If the line predates the whole
+ * history, the copy that had it may be gone. */
+static bool was_removed(const struct past *p, const struct revision_file *const *copies,
+	struct span line, struct span place, bool predates)
+{
+	bool is_newest = true, would_be_removed = false;
+
+	for (size_t i = 0; i < p->n; i++) {
+		bool has_it = has_line(copies[i], line);
+
+		if (!copies[i] || (place.n > 0 && !has_line(copies[i], place)))
+			continue;
+		if (has_it && (is_newest || would_be_removed))
+			return would_be_removed;
+		is_newest = false;
+		would_be_removed = !has_it && !p->is_rollback[i];
+	}
+	return would_be_removed && predates;
+}
+
+/* `file` is a users file, or the result of entries_of(). */
 static bool restores_user(
 	struct arena *a, const struct past *p, const struct revision_file *file, bool predates)
 {
 	const struct revision_file *copies[PAST_MAX];
-	size_t n = 0;
 
 	for (size_t i = 0; i < p->n; i++)
-		if ((copies[n] = find_users(a, &p->contents[i], file->path)))
-			n++;
-	for (const char *at = (const char *)file->data.p; n > 0 && *at; at += strspn(at, "\r\n")) {
+		copies[i] = file->path ? revision_find_file(&p->contents[i], file->path)
+				       : entries_of(a, &p->contents[i]);
+	for (const char *at = (const char *)file->data.p; *at; at += strspn(at, "\r\n")) {
 		struct span line = span_of(at, strcspn(at, "\r\n"));
+		struct span place = span_of(at, file->path ? 0 : strcspn(at, "\t") + 1);
 
 		at += line.n;
-		if (!memchr(line.p, ':', line.n) || line.p[0] == '#' || has_line(copies[0], line))
-			continue;
-		for (size_t i = 0; i < n; i++)
-			if (predates || has_line(copies[i], line))
-				return true;
+		if (memchr(line.p, ':', line.n) && line.p[0] != '#' &&
+			was_removed(p, copies, line, place, predates))
+			return true;
 	}
 	return false;
+}
+
+/* Uses the time of the last status change, because builds such as Nix give new files a fixed, old date. */
+static bool predates_history(const struct past *p, const char *path)
+{
+	struct stat st;
+
+	return p->is_partial && stat(path, &st) == 0 &&
+	       (uint64_t)st.st_ctim.tv_sec * 1000 + (uint64_t)st.st_ctim.tv_nsec / 1000000 <
+		       p->times_ms[p->n - 1];
 }
 
 struct check {
@@ -139,9 +179,7 @@ static enum stale check_file(struct check *c, size_t i, const char *dir)
 	has_users = draft_is_users_file(c->draft->files[0].data, path);
 	load_past(c->session, p);
 	full = arena_printf(c->arena, "%s%s", path[0] == '/' ? "" : dir, path);
-	restores =
-		has_users && restores_user(c->arena, p, file,
-				     p->is_partial && !draft_is_newer(full, p->times_ms[p->n - 1]));
+	restores = has_users && restores_user(c->arena, p, file, predates_history(p, full));
 	if (!restores && (!copy || draft_is_newer(full, changed_ms(p, copy))))
 		return STALE_NONE;
 	session_print(span_str(arena_printf(c->arena, "warning: %s %s", full,
@@ -161,9 +199,9 @@ static enum stale check_file(struct check *c, size_t i, const char *dir)
 
 static enum stale check_entries(struct check *c)
 {
-	const struct revision_file *entries = find_users(c->arena, c->draft, NULL);
+	const struct revision_file *entries = entries_of(c->arena, c->draft);
 
-	if (!entries)
+	if (entries->data.n == 0)
 		return STALE_NONE;
 	load_past(c->session, &c->past);
 	if (!restores_user(c->arena, &c->past, entries, false))

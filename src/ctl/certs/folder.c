@@ -82,12 +82,28 @@ bool certs_folder_has(const struct certs_folder *f, const struct certs_pair *pai
 	return has_text(f->_dir, CHAIN, pair->chain) && has_text(f->_dir, KEY, pair->key);
 }
 
+static bool links_to(int dir, const char *name, const char *target)
+{
+	char found[64] = "";
+
+	return readlinkat(dir, name, found, sizeof(found) - 1) > 0 && strcmp(found, target) == 0;
+}
+
+/* Tests for a link to another folder, whose mode may have been the file's only protection, as with certbot. */
+static bool links_elsewhere(int dir, const char *name)
+{
+	char found[sizeof(OWN "/")] = "";
+
+	return readlinkat(dir, name, found, sizeof(found) - 1) > 0 && strcmp(found, OWN "/") != 0;
+}
+
 /* The file gets the owner and mode of the one that it replaces, or else the folder's owner and `mode`. */
 static bool write_file(
 	const struct certs_folder *f, int version, const char *name, const char *text, mode_t mode)
 {
 	struct stat old;
 	bool ok, replaces = fstatat(f->_dir, name, &old, 0) == 0 && S_ISREG(old.st_mode);
+	mode_t kept = links_elsewhere(f->_dir, name) ? mode | 0660 : 0666;
 	int fd;
 
 	if (!replaces && fstat(f->_dir, &old) < 0)
@@ -96,17 +112,10 @@ static bool write_file(
 	fd = openat(version, name, O_WRONLY | O_CREAT | O_EXCL | FLAGS, 0600);
 	/* Only root can give a file away. A new owner could lock out the program that has used the old file. */
 	ok = fd >= 0 && (fchown(fd, old.st_uid, old.st_gid) == 0 || !replaces) &&
-	     fchmod(fd, replaces ? old.st_mode & 0666 : mode) == 0 &&
+	     fchmod(fd, replaces ? old.st_mode & kept : mode) == 0 &&
 	     dprintf(fd, "%s", text) >= 0 && fsync(fd) == 0;
 	close_if_open(fd);
 	return ok;
-}
-
-static bool links_to(int dir, const char *name, const char *target)
-{
-	char found[64] = "";
-
-	return readlinkat(dir, name, found, sizeof(found) - 1) > 0 && strcmp(found, target) == 0;
 }
 
 static bool set_link(const struct certs_folder *f, int dir, const char *name, const char *target)

@@ -94,6 +94,19 @@ def test_files_are_replaced_only_after_a_change_and_keep_their_owner(tmp_path):
         assert "usage:" in export(tmp_path, "--key-type", "dsa", status=64)
 
 
+def test_a_key_that_only_its_folder_protected_does_not_become_public(tmp_path):
+    Ca(tmp_path, "root").issue("site", "server")
+    key, old = tmp_path / "out/privkey.pem", tmp_path / "archive/privkey1.pem"  # as certbot used to write it
+    key.parent.mkdir()
+    old.parent.mkdir(0o700)
+    old.write_text("old")
+    old.chmod(0o644)
+    key.symlink_to(old)
+    with Daemon(tmp_path).running(listener('certificates = ["site.pem"];')):
+        export(tmp_path)
+    assert key.stat().st_mode & 0o777 == 0o640 and old.read_text() == "old"
+
+
 def test_a_placeholder_is_not_exported(tmp_path):
     acme = f'acme = {{ agree_tos = true; directory = "https://127.0.0.1:{unused_port()}/dir"; }};'
     with Daemon(tmp_path).running(acme + listener("acme = true;")):

@@ -6,8 +6,7 @@
 
 enum {
 	CHECK_MS = 1000,
-	MISSING_MS =
-		1950, /* two scans of the files are 2 s apart, give or take their timer's jitter */
+	MISSING_MS = 1950, /* two scans of the files are 2 s apart, give or take some jitter */
 };
 
 const struct users *login_users(const struct loop *loop, const struct config_auth *auth)
@@ -33,9 +32,17 @@ static const struct config_auth *find_file(const struct config *c, uint64_t file
 	return NULL;
 }
 
-/* Returns the login that now decides about the user, or NULL. After a reload, that is one with the same file. If
- * there is none, it is the login of the request's route, which follows reloads (http/reload.h). */
-static const struct config_auth *current_login(struct login_watch *w)
+static bool lacks_user(const struct login_watch *w, const struct config_auth *auth)
+{
+	const struct users *users = login_users(w->x->conn->loop, auth);
+
+	return users && !users_problem(users) && !users_file_is_empty(users) &&
+	       !users_hash(users, http_exchange_user(w->x));
+}
+
+/* Returns the login that no longer has the user, or NULL. After a reload, a login with the same file decides. If
+ * there is none, the logins of the request's route do, which follows reloads (http/reload.h). */
+static const struct config_auth *find_lacking(struct login_watch *w)
 {
 	const struct http_exchange *x = w->x;
 	const struct generation *newest = loop_newest(x->conn->loop);
@@ -46,10 +53,15 @@ static const struct config_auth *current_login(struct login_watch *w)
 		w->generation = newest->number;
 		w->auth = find_file(newest->config, w->file);
 	}
-	for (size_t i = 0; !w->auth && i < chain->n_steps; i++)
-		if (chain->steps[i].hooks == &auth_hooks)
-			return &chain->steps[i].group->auth;
-	return w->auth;
+	if (w->auth)
+		return lacks_user(w, w->auth) ? w->auth : NULL;
+	for (size_t i = 0; i < chain->n_steps; i++) {
+		const struct http_chain_step *step = &chain->steps[i];
+
+		if (step->hooks == &auth_hooks && lacks_user(w, &step->group->auth))
+			return &step->group->auth;
+	}
+	return NULL;
 }
 
 /* The time for a polled file is that of its latest scan, because one scan may have caught it half written. */
@@ -57,12 +69,10 @@ static bool is_removed(struct login_watch *w)
 {
 	struct loop *loop = w->x->conn->loop;
 	const struct snapshot_auth *files = loop_snapshot(loop)->auth;
-	const struct config_auth *auth = current_login(w);
-	const struct users *users = auth ? login_users(loop, auth) : NULL;
+	const struct config_auth *auth = find_lacking(w);
 	struct mono seen;
 
-	if (!users || users_problem(users) || users_file_is_empty(users) ||
-		users_hash(users, http_exchange_user(w->x))) {
+	if (!auth) {
 		w->missing_since.us = 0;
 		return false;
 	}

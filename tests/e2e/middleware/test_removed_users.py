@@ -137,7 +137,7 @@ def test_a_user_who_is_missing_for_one_scan_keeps_his_stream(labs, tmp_path):
         file.write_text(f"ann:{HASH}\n")
         seen = node.wait_line("reloaded: 1 user", seconds=30)
         file.write_text(both)
-        if time.time() - seen > 1.5:
+        if time.time() - seen > 1:
             pytest.skip("the machine is too busy to restore the file before the next scan")
         time.sleep(DECIDED_S)
         assert streams.ended() == []
@@ -153,6 +153,25 @@ def test_a_reload_that_removes_an_entry_closes_his_stream(labs):
         wait_for_end()
         time.sleep(1.5)
         assert streams.ended() == ["bob"]
+
+
+def test_each_of_two_logins_with_entries_closes_its_removed_user(labs):
+    def login(*users):
+        return "auth = { entries = %s; };" % json.dumps([f"{user}:{HASH}" for user in users])
+
+    everyone = "ann", "bob", "cy"
+    with Streams(labs, login(*everyone)) as streams:
+        node = streams.lab.nodes[0]
+        node.changes["listener"] = login(*everyone)
+        streams.lab.start()
+        _, *removed = (streams.open(user, A, 1) for user in everyone)
+        node.changes["listener"] = login("ann", "bob")
+        streams.configure(login("ann", "cy"))
+        node.reload()
+        for wait_for_end in removed:
+            wait_for_end()
+        wait_until(lambda: len(streams.ended()) >= 2, 30, "the servers to see the end")
+        assert streams.ended() == ["bob", "cy"]
 
 
 @pytest.mark.real_root

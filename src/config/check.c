@@ -479,8 +479,7 @@ static void check_hash_keys(
 				uses_algorithm_of(use->listener, (int)b))
 				config_error(r, element(backends, b, "balance"),
 					"\"hash\" needs HTTP requests, but listener \"%s\" is not "
-					"in "
-					"HTTP mode; use \"source\"",
+					"in HTTP mode; use \"source\"",
 					use->listener->name);
 }
 

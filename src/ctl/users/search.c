@@ -139,9 +139,8 @@ static bool search_shared(struct search *s, const char *name)
 	}
 	if (error)
 		fprintf(stderr,
-			"aegisctl: the active revision of %s %s; run this as root on a node that "
-			"has "
-			"the admin key\n",
+			"aegisctl: the active revision of %s %s; run this as root on a node "
+			"that has the admin key\n",
 			session.next.name, error);
 	for (size_t i = 1; ok && i < c.n_files; i++)
 		if (draft_is_users_file(c.files[0].data, c.files[i].path) &&

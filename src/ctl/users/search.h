@@ -15,13 +15,12 @@ struct users_request {
 
 struct users_place {
 	const char *path;
-	const char *
-		shared; /* the shared configuration that has the file; NULL: it is on this machine */
-	bool is_own;	/* the node runs that shared configuration */
-	struct span text; /* of a shared file */
-	bool is_running;  /* the daemon responds */
-	bool has_shared;  /* the node has a shared configuration */
-	gid_t group;	  /* the daemon's, or -1 */
+	const char *shared; /* the configuration that has the file; NULL: this machine has it */
+	bool is_own;	    /* the node runs that shared configuration */
+	struct span text;   /* of a shared file */
+	bool is_running;    /* the daemon responds */
+	bool has_shared;    /* the node has a shared configuration */
+	gid_t group;	    /* the daemon's, or -1 */
 };
 
 /* Returns false after printing the error. The strings of the result are in the arena. */

@@ -72,9 +72,8 @@ static void run_chain(struct command *cmd)
 			type, type[0] ? " " : "", name);
 	else if (cert->origin == CERT_PLACEHOLDER)
 		command_error(cmd,
-			"%s has only a temporary certificate so far. \"show certs\" has the state "
-			"of "
-			"its order.",
+			"%s has only a temporary certificate so far. \"show certs\" has the "
+			"state of its order.",
 			name);
 	else
 		write_chain(cmd, cert);

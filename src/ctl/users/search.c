@@ -102,12 +102,14 @@ static void search_machine(struct search *s, const char *configuration)
 
 /* --- shared configurations --- */
 
-/* The operator may also name the original that the file was applied from. */
-static bool is_meant(const struct users_request *q, const char *path, struct span sources)
+/* The operator may also name the original that the file was applied from. A path such as "users" alone does not
+ * select a configuration that the operator has not asked for and the node does not run. */
+static bool is_meant(
+	const struct users_request *q, const char *path, struct span sources, bool is_other)
 {
 	struct sources_line line;
 
-	if (!q->file || text_eq(q->file, path) ||
+	if (!q->file || (!is_other && text_eq(q->file, path)) ||
 		(path[0] == '/' && users_is_same_file(q->file, path)))
 		return true;
 	while (path[0] != '/' && sources_next(&sources, &line)) {
@@ -144,7 +146,7 @@ static bool search_shared(struct search *s, const char *name)
 			session.next.name, error);
 	for (size_t i = 1; ok && i < c.n_files; i++)
 		if (draft_is_users_file(c.files[0].data, c.files[i].path) &&
-			is_meant(q, c.files[i].path, sources_record(&c)))
+			is_meant(q, c.files[i].path, sources_record(&c), name && !q->shared))
 			add(s, session.next.name, c.files[i].path, c.files[i].data);
 	revision_content_release(&c);
 	revision_free(r);

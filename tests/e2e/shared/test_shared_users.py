@@ -54,6 +54,8 @@ def test_a_balancer_with_the_admin_key_changes_the_users_of_the_other_tier(tmp_p
         cluster.must_apply(FRONT, name="front")
         cluster.must_apply(WIKI, files={"users": node.path("/etc/aegislb/staff").read_text()})
         balancer.output(f"{ADD} bob")
+        # A new file for the balancer's own configuration may have the same name.
+        assert "only with an apply" in balancer.output(f"mkdir /run/new; cd /run/new; {ADD} cy users")
         assert node.output("aegisctl users list") == "ann\nbob\n"
         refused = node.run("aegisctl users remove bob")
         assert refused.returncode == 1 and "admin.key" in refused.stdout

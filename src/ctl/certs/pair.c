@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 /* The daemon loads a changed file within 2 s, and saves a new automatic certificate after it has begun to serve it. */
-enum { FILE_MAX = 64 << 20, ATTEMPTS = 20, PAUSE_US = 250000 };
+enum { FILE_MAX = 64 << 20, ATTEMPTS = 60, PAUSE_US = 250000 };
 
 #define KEY_MARK "PRIVATE KEY-----"
 
@@ -82,9 +82,9 @@ static int read_as_daemon(const char *socket, const char *path, struct textfile 
 	return error;
 }
 
-/* Returns NULL, or the error. */
-static const char *find_key(
-	struct arena *a, const char *socket, const json_t *reply, struct certs_pair *ret)
+/* Returns NULL, or the error. Waiting does not help if *ret_is_denied. */
+static const char *find_key(struct arena *a, const char *socket, const json_t *reply,
+	struct certs_pair *ret, bool *ret_is_denied)
 {
 	const char *path = string_at(reply, "key_file");
 	BIO *in = BIO_new_mem_buf(string_at(reply, "pem"), -1);
@@ -92,6 +92,7 @@ static const char *find_key(
 	struct textfile f;
 	int error = read_as_daemon(socket, path, &f);
 
+	*ret_is_denied = error == EACCES;
 	*ret = (struct certs_pair){.chain = arena_strdup(a, string_at(reply, "pem"))};
 	if (leaf && f.text)
 		ret->key = json_is_true(json_object_get(reply, "automatic"))
@@ -118,8 +119,9 @@ bool certs_pair_find(struct arena *a, const char *socket, const char *host, cons
 {
 	const char *command = arena_printf(a, "get chain %s %s --json", host, key_type);
 	const char *error = NULL, *trouble = "";
+	bool is_denied = false;
 
-	for (int i = 0; i == 0 || (error && i < ATTEMPTS); i++) {
+	for (int i = 0; i == 0 || (error && !is_denied && i < ATTEMPTS); i++) {
 		json_t *reply;
 
 		if (i > 0)
@@ -127,7 +129,7 @@ bool certs_pair_find(struct arena *a, const char *socket, const char *host, cons
 		reply = client_run_json(socket, command);
 		if (!reply)
 			return false;
-		error = find_key(a, socket, reply, ret);
+		error = find_key(a, socket, reply, ret, &is_denied);
 		trouble = arena_strdup(a, string_at(reply, "trouble"));
 		json_decref(reply);
 	}

@@ -12,7 +12,7 @@ enum top_list { TOP_CLIENTS, TOP_REQUESTED, TOP_SLOWEST, TOP_FAILING, TOP_LISTS 
 
 struct top_counts {
 	uint64_t requests, bytes;
-	uint64_t errors;	 /* 5xx, and responses that the server broke off */
+	uint64_t errors;	 /* 5xx, broken responses, and clients that gave up */
 	uint64_t client_errors;	 /* 4xx */
 	uint64_t sum_us, max_us; /* the time to the first byte */
 };

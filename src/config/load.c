@@ -397,6 +397,9 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 		config_middleware_add_backends(r, root);
 	if (c->shared)
 		config_shared_find_account(r);
+	if (config_lookup(parsed, "log.access_format") && text_eq(c->log.access, "off"))
+		config_warning(r, config_lookup(parsed, "log.access_format"),
+			"has no effect without log.access");
 	c->user_place = place_of(r, parsed, "user");
 	c->socket_place = place_of(r, parsed, "status.socket");
 	if (r->errors->n_errors == 0)

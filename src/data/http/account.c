@@ -469,8 +469,8 @@ static void count_for_top(struct http_exchange *x)
 	addr_to_ipv6(&x->client, q.client);
 	q.counts = (struct top_counts){.requests = 1,
 		.bytes = x->bytes_in + x->bytes_out,
-		.errors =
-			x->status >= 500 || (x->phase != HTTP_PHASE_TUNNEL && is_response_error(x)),
+		.errors = x->status >= 500 || (x->status == 0 && http_client_gave_up(x)) ||
+			  (x->phase != HTTP_PHASE_TUNNEL && is_response_error(x)),
 		.client_errors = x->status / 100 == 4,
 		.sum_us = us,
 		.max_us = us};

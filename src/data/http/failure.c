@@ -20,7 +20,7 @@ static struct span server_name(const struct http_conn *c)
 	return c->link.tls ? tls_name(c->link.tls) : span_of(NULL, 0);
 }
 
-static bool has_given_up(struct http_exchange *x)
+bool http_client_gave_up(struct http_exchange *x)
 {
 	return x->status == 0 && assignment_has_backend(&x->assigned) && x->request_body.done &&
 	       mono_diff_us(x->active, loop_now(x->conn->loop)) >= GAVE_UP_MS * 1000;
@@ -52,7 +52,7 @@ static bool has_failed(struct http_exchange *x, const struct config_route *route
 		       (x->conn->hop || x->peer_node == 0);
 	case END_CLIENT_CLOSED:
 	case END_CLIENT_RESET:
-		return has_given_up(x);
+		return http_client_gave_up(x);
 	case END_SERVER_CLOSED:
 	case END_SERVER_RESET:
 		return x->phase != HTTP_PHASE_TUNNEL;

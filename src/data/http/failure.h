@@ -4,6 +4,9 @@
 
 #include "data/http/exchange.h"
 
+/* Tests whether an ended exchange has no response, although its client waited for seconds. */
+bool http_client_gave_up(struct http_exchange *x);
+
 /* Reports an ended exchange, unless it ended normally. */
 void http_failure_of_exchange(struct http_exchange *x);
 

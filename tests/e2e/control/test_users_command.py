@@ -115,3 +115,11 @@ def test_a_terminal_asks_twice_without_echo(tmp_path, again, status):
             os.write(master, answer.encode() + b"\n")
     os.close(master)
     assert b"hidden" not in output and process.returncode == status and (tmp_path / "staff").exists() == (status == 0)
+
+
+def test_the_singular_is_not_taken_for_success(tmp_path):
+    users(tmp_path, "add", "ann", "staff")
+    with Daemon(tmp_path).running(listener(unused_port(), "staff")):
+        result = subprocess.run([AEGISCTL, "-s", tmp_path / "lb.sock", "user", "remove", "ann"], text=True,
+                                capture_output=True, timeout=120 * SLOW)
+    assert result.returncode == 1 and "aegisctl users" in result.stdout + result.stderr

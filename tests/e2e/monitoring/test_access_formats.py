@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.actors import Site
+from harness.actors import AEGISLB, Site
 from harness.lab import SLOW, wait_until
 from harness.labs import endpoints
 from harness.labs.dashboard_lab import basic, write_users
@@ -176,3 +176,10 @@ def test_fail2ban_finds_only_real_failures_in_a_journal_with_both_logs(start):
     (journal := node.folder / "journal").write_text("\n".join([*node.access_log(), node.log()]))
     assert subprocess.run(["fail2ban-regex", "-o", "ip", journal, FILTER], capture_output=True, text=True,
                           check=True).stdout.split() == ["127.0.0.1"]
+
+
+def test_a_format_without_a_log_is_reported(tmp_path):
+    (tmp_path / "lb.conf").write_text('log = { access_format = "combined"; };' + CONF.replace("USERS", str(
+        write_users(tmp_path, "ann"))))
+    result = subprocess.run([AEGISLB, "-c", "-f", tmp_path / "lb.conf"], capture_output=True, text=True, check=True)
+    assert "log.access_format: has no effect without log.access" in result.stderr

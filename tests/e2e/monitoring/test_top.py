@@ -19,6 +19,9 @@ class Moods(Handler):
     def do_GET(self):
         if self.path.startswith("/report"):
             time.sleep(2.5)
+        if self.path == "/hangs":
+            self.server.requests.append(self.path)
+            return self.rfile.read()
         if self.path in ("/broken", "/missing"):
             return self.send_error(500 if self.path == "/broken" else 404)
         self.serve()
@@ -84,6 +87,16 @@ def test_the_standby_names_the_slow_path_and_the_busy_client(labs, tmp_path):
         browser.wait("#view", "no reply from lb-02")
         assert browser.errors() == []
     assert "# lb-02 is down or did not reply" in owner.ask("show top")
+
+
+def test_a_page_that_clients_give_up_on_is_failing(labs):
+    lab = labs()
+    application = lab.start_application(lab.nodes[0], A, Moods)
+    with lab.start().connect() as connection:
+        connection.peer.request("GET", "/hangs")
+        wait_until(lambda: "/hangs" in application.requests, 30, "the request")
+        time.sleep(3.2)
+    assert [(row["path"], row["errors"]) for row in await_requests(lab.nodes[1], 1)["failing"]] == [("/hangs", 1)]
 
 
 def test_a_request_that_a_node_proxies_to_a_member_counts_once(labs):

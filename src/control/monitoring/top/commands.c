@@ -53,12 +53,12 @@ static void write_time(struct textbuf *out, uint64_t us)
 	textbuf_fmt(out, " %6.1f %-2s", (double)us / (is_long ? 1e6 : 1e3), is_long ? "s" : "ms");
 }
 
-static void write_text(struct top_result *result, struct textbuf *out)
+static void write_text(struct top_result *result, const char *host, struct textbuf *out)
 {
 	struct top_report *r = &result->report;
 
-	textbuf_fmt(out, "# last %d minutes; mean and max are the time to the first byte\n",
-		TOP_WINDOW_MINUTES);
+	textbuf_fmt(out, "# %s%slast %d minutes; mean and max are the time to the first byte\n",
+		host, host[0] ? ", " : "", TOP_WINDOW_MINUTES);
 	if (r->is_approximate)
 		textbuf_str(out,
 			"# the counts are approximate, because there are too many paths or "
@@ -67,7 +67,7 @@ static void write_text(struct top_result *result, struct textbuf *out)
 		textbuf_fmt(out, "# %s is down or did not reply, so its requests are missing\n",
 			json_string_value(json_array_get(result->missing, i)));
 	if (r->n == 0)
-		textbuf_str(out, "no HTTP requests\n");
+		textbuf_fmt(out, "no HTTP requests%s\n", host[0] ? " for this host name" : "");
 	for (enum top_list list = 0; list < TOP_LISTS; list++) {
 		size_t n = top_report_sort(r, list, PRINTED);
 
@@ -103,7 +103,7 @@ static void on_collected(void *arg, struct top_result *result)
 		json_write(cmd->out, top_json(result), JSON_REAL_PRECISION(10));
 		textbuf_char(cmd->out, '\n');
 	} else {
-		write_text(result, cmd->out);
+		write_text(result, ((struct top_waiter *)cmd->state)->host, cmd->out);
 	}
 	command_resume(cmd);
 }

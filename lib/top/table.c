@@ -1,5 +1,6 @@
 #include "top/table.h"
 
+#include "base/prng.h"
 #include "base/redact.h"
 
 #include <arpa/inet.h>
@@ -14,7 +15,7 @@ enum {
 
 struct entry {
 	struct top_counts minutes[MINUTES];
-	size_t host_n, name_n;
+	size_t room, host_n, name_n;
 	uint8_t text[]; /* the host and the name */
 };
 
@@ -25,7 +26,7 @@ struct set {
 };
 
 struct top_table {
-	uint64_t seed;
+	uint64_t seeds[2];
 	uint64_t minute, exact_from_minute;
 	size_t current;	       /* minute % MINUTES */
 	struct set sets[SETS]; /* the paths, and then the clients */
@@ -35,8 +36,10 @@ struct top_table *top_table_new(uint64_t seed)
 {
 	struct top_table *t = calloc(1, sizeof(*t));
 
-	if (t)
-		t->seed = seed;
+	if (t) {
+		t->seeds[0] = prng_mix(seed);
+		t->seeds[1] = prng_mix(~seed);
+	}
 	return t;
 }
 
@@ -85,49 +88,61 @@ static inline void advance(struct top_table *t, struct mono now)
 		forget_old_minutes(t, now.us / MINUTE_US);
 }
 
-static inline uint64_t mix(uint64_t hash, uint64_t word)
+static inline uint64_t word_at(const uint8_t *p)
 {
-	unsigned __int128 product = (unsigned __int128)(hash ^ word) * UINT64_C(0x9e3779b97f4a7c15);
+	uint64_t word;
+
+	memcpy(&word, p, sizeof(word));
+	return word;
+}
+
+static inline uint64_t mix(uint64_t a, uint64_t b)
+{
+	unsigned __int128 product = (unsigned __int128)a * b;
 
 	return (uint64_t)product ^ (uint64_t)(product >> 64);
 }
 
-/* Every request needs three hashes, and SipHash would double its cost here. */
-static inline uint64_t hash_of(uint64_t hash, struct span s)
+/* Takes 16 bytes a step, because every request needs three hashes. SipHash would triple the cost of counting. */
+static inline __attribute__((always_inline)) uint64_t hash_of(
+	uint64_t seed, uint64_t hash, struct span s)
 {
-	uint64_t word = 0;
+	uint64_t a = 0, b = 0;
 
-	if (s.n < sizeof(word)) {
-		for (size_t i = 0; i < s.n; i++)
-			word = word << 8 | s.p[i];
-	} else {
-		for (size_t i = 0; i + sizeof(word) < s.n; i += sizeof(word)) {
-			memcpy(&word, s.p + i, sizeof(word));
-			hash = mix(hash, word);
-		}
-		memcpy(&word, span_end(s) - sizeof(word), sizeof(word));
+	hash += s.n;
+	for (size_t i = 0; i + 16 < s.n; i += 16)
+		hash = mix(word_at(s.p + i) ^ seed, word_at(s.p + i + 8) ^ hash);
+	for (size_t i = 0; s.n < 8 && i < s.n; i++)
+		a = a << 8 | s.p[i];
+	if (s.n >= 8) {
+		a = word_at(s.n > 16 ? span_end(s) - 16 : s.p);
+		b = word_at(span_end(s) - 8);
 	}
-	return mix(mix(hash, word), s.n);
+	return mix(a ^ seed, b ^ hash);
 }
 
 /* Returns the way of the new entry, or TOP_WAYS if out of memory. */
 static __attribute__((noinline)) size_t insert(
 	struct top_table *t, struct set *s, uint64_t hash, struct span host, struct span name)
 {
-	struct entry *e = malloc(sizeof(*e) + host.n + name.n);
 	size_t way = 0;
+	struct entry *e;
 
 	for (size_t i = 1; i < TOP_WAYS; i++)
 		if (s->worths[i] < s->worths[way])
 			way = i;
-	if (!e || s->entries[way])
+	e = s->entries[way];
+	if (e)
 		t->exact_from_minute = t->minute + MINUTES;
-	if (!e)
-		return TOP_WAYS;
-	*e = (struct entry){.host_n = host.n, .name_n = name.n};
+	if (!e || e->room < host.n + name.n) {
+		e = realloc(e, sizeof(*e) + host.n + name.n);
+		if (!e)
+			return TOP_WAYS;
+		e->room = host.n + name.n;
+	}
+	*e = (struct entry){.room = e->room, .host_n = host.n, .name_n = name.n};
 	memcpy(e->text, host.p, host.n);
 	memcpy(e->text + host.n, name.p, name.n);
-	free(s->entries[way]);
 	s->entries[way] = e;
 	s->hashes[way] = hash;
 	s->worths[way] = 0;
@@ -154,8 +169,9 @@ void top_table_add(struct top_table *t, struct mono now, const struct top_reques
 	size_t n = q->target.n < TOP_PATH_MAX ? q->target.n : TOP_PATH_MAX;
 	const uint8_t *query = memchr(q->target.p, '?', n);
 	struct span path = span_of(q->target.p, query ? (size_t)(query - q->target.p) : n);
-	uint64_t of_host = hash_of(t->seed, q->host);
-	uint64_t of_path = hash_of(of_host, path), of_client = hash_of(of_host, client);
+	uint64_t of_host = hash_of(t->seeds[0], t->seeds[1], q->host);
+	uint64_t of_path = hash_of(t->seeds[0], of_host, path),
+		 of_client = hash_of(t->seeds[0], of_host, client);
 
 	advance(t, now);
 	count(t, of_path % TOP_PATH_SETS, of_path, q, path);

@@ -230,7 +230,7 @@ static size_t keep_referer(struct http_log_text *log, size_t at, struct span url
 	if (url.n == 0)
 		return 0;
 	url = http_take_until(&url, '#');
-	n_origin = http_origin_length(url);
+	n_origin = memchr(url.p, '@', url.n) ? http_origin_length(url) : 0;
 	sign = memrchr(url.p, '@', n_origin);
 	slash = memrchr(url.p, '/', n_origin);
 	host = sign ? (size_t)(sign + 1 - url.p) : 0;
@@ -470,7 +470,8 @@ static void count_for_top(struct http_exchange *x)
 	q.counts = (struct top_counts){.requests = 1,
 		.bytes = x->bytes_in + x->bytes_out,
 		.errors = x->status >= 500 || (x->status == 0 && http_client_gave_up(x)) ||
-			  (x->phase != HTTP_PHASE_TUNNEL && is_response_error(x)),
+			  (x->reason != END_ANSWERED && x->phase != HTTP_PHASE_TUNNEL &&
+				  is_response_error(x)),
 		.client_errors = x->status / 100 == 4,
 		.sum_us = us,
 		.max_us = us};

@@ -21,7 +21,7 @@ void http_account_request(struct http_exchange *x, struct span bytes);
 /* Saves what is known of an invalid or incomplete head. */
 void http_account_bad_head(struct http_exchange *x, struct span bytes);
 
-/* Keeps the X-Request-Id of a head that was written for a server, for the access log. */
+/* Keeps the X-Request-Id among the header lines that were written for a server, for the access log. */
 void http_account_request_id(struct http_exchange *x, struct span head);
 
 /* Count a request joining its backend, and reaching a server on a new or a pooled connection. */

@@ -415,6 +415,7 @@ static void put_request(struct request_writer *f)
 	const struct http_head *h = &f->x->head;
 	struct span host = f->x->server_host.n > 0 ? f->x->server_host : r->authority;
 	char local[ADDR_TEXT_MAX];
+	const uint8_t *id_from;
 	struct hop_by_hop hop;
 
 	find_hop_by_hop(h, f->bytes, &hop);
@@ -431,8 +432,12 @@ static void put_request(struct request_writer *f)
 		put_via(&f->w, client_major(f->x),
 			f->x->conn->hop ? f->x->conn->hop->header.minor : r->minor);
 	put_client(f);
+	/* The ID is ours, a trusted proxy's or a middleware's, unless the client's own header has passed above. */
+	id_from = f->omitted & 1u << HTTP_X_REQUEST_ID ? f->w.start : f->w.p;
 	put_request_id(f);
 	http_edits_write(&f->x->request_edits, HTTP_EDIT_ADD | HTTP_EDIT_REQUIRE, &f->w);
+	if (f->x->conn->loop->logs_access)
+		http_account_request_id(f->x, span_of(id_from, (size_t)(f->w.p - id_from)));
 	put_request_framing(f, r);
 	wire_put_text(&f->w, "\r\n");
 }
@@ -488,8 +493,6 @@ bool head_writer_put_request(struct http_exchange *x, struct span bytes)
 	if (f.w.failed)
 		return false;
 	x->proxy->to_server->end += (uint32_t)wire_written(&f.w);
-	if (x->conn->loop->logs_access) /* a trusted proxy or a middleware may have set the ID */
-		http_account_request_id(x, span_of(f.w.start, wire_written(&f.w)));
 	return true;
 }
 

@@ -34,7 +34,11 @@ def labs(towns, authority):
 
 
 def top(node, host=""):
-    return json.loads(node.ask(f"show top {host} json"))
+    """Asks again if a member was too slow to reply."""
+    def complete():
+        seen = json.loads(node.ask(f"show top {host} json"))
+        return seen["missing"] == [] and seen
+    return wait_until(complete, 30, "a reply from every node")
 
 
 def counts(rows):
@@ -42,8 +46,10 @@ def counts(rows):
 
 
 def await_requests(node, n):
-    wait_until(lambda: sum(counts(top(node)["clients"]).values()) >= n, 30, f"{n} requests")
-    return top(node)
+    def reached():
+        seen = top(node)
+        return sum(counts(seen["clients"]).values()) >= n and seen
+    return wait_until(reached, 30, f"{n} requests")
 
 
 def test_the_standby_names_the_slow_path_and_the_busy_client(labs, tmp_path):
@@ -74,9 +80,10 @@ def test_the_standby_names_the_slow_path_and_the_busy_client(labs, tmp_path):
     assert seen["slowest"][0]["path"] == "/report" and seen["slowest"][0]["first_byte_ms"]["mean"] >= 2500
     assert seen["requested"][0]["path"] == "/"
     assert [(row["path"], row["errors"]) for row in seen["failing"]] == [("/broken", 1), ("/missing", 0)]
-    assert seen["missing"] == [] and seen["clients"] == top(owner)["clients"]
+    assert seen["clients"] == await_requests(owner, 1004)["clients"]
     assert counts(top(standby, f"https://{B.upper()}/")["clients"]) == {others[0]: 1}
-    assert re.search(rf"slowest paths\n +1 +[\d.]+ k?B +0 +0 +[\d.]+ s +[\d.]+ s +{A}/report\n", standby.ask("show top"))
+    row = rf"slowest paths\n +1 +[\d.]+ k?B +0 +0 +[\d.]+ s +[\d.]+ s +{A}/report\n"
+    wait_until(lambda: re.search(row, standby.ask("show top")), 30, "the slow path as text")
     assert "is not a host name" in standby.ask("show top a..b")
 
     with dashboard_lab.chromium(tmp_path) as browser:

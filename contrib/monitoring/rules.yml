@@ -29,7 +29,7 @@ groups:
 
       # Every fault in `show problems`, with its own severity, except those that another rule covers.
       - alert: AegislbProblem
-        expr: aegislb_problem{severity!="notice", kind!~"(backend|server)_(down|errors|slow)|certificate"}
+        expr: aegislb_problem{severity!="notice", kind!~"(backend|server)_(down|errors|slow)|(member_)?certificate"}
         for: 2m
         annotations:
           summary: "{{ $labels.kind }}: {{ $labels.subject }} on {{ $labels.instance }}; see `aegisctl diagnose --check`"

@@ -61,6 +61,8 @@ tests:
         values: 1x30
       - series: 'aegislb_problem{instance="a", severity="warning", kind="certificate", subject="/a.pem"}'
         values: 1x19 stale
+      - series: 'aegislb_problem{instance="b", severity="warning", kind="member_certificate", subject="a.test"}'
+        values: 1x19 stale
     alert_rule_test:
       - {alertname: AegislbProblem, eval_time: 1m}
       - alertname: AegislbProblem

@@ -111,11 +111,9 @@ const struct cluster_member *member_reports_node_at(
 	const struct member_reports *r, const struct addr *server)
 {
 	const struct snapshot_directory *d = servers_snapshot(r->deps.servers)->directory;
+	uint8_t tag = snapshot_directory_tag(d, server);
 
-	for (size_t i = 0; d && i < d->n_addrs; i++)
-		if (d->addrs[i].addr.port == server->port && addr_ip_eq(&d->addrs[i].addr, server))
-			return cluster_find_name(r->deps.cluster, d->nodes[d->addrs[i].tag]);
-	return NULL;
+	return tag ? cluster_find_name(r->deps.cluster, d->nodes[tag]) : NULL;
 }
 
 static bool is_passed_to(const struct config *c, size_t backend)

@@ -39,6 +39,7 @@ struct snapshot_server {
 	uint8_t n_alias_hashes;
 	bool refuses_vip;  /* the server is unreachable from a VIP, so mirroring uses none */
 	bool never_passed; /* it is down, and has not passed any check */
+	bool is_member;	   /* it is a listener of a node of this cluster */
 	char name[64];	   /* truncated; for display only */
 	uint8_t tag;	   /* in the directory; 0: it announces no hosts */
 	struct snapshot_ejection ejection;

@@ -440,15 +440,17 @@ void http_account_upstream_end(struct http_exchange *x)
 }
 
 /* A request that passes two nodes counts on one of them: on the first if it is forwarded, and on the second if
- * that is a server of the first. */
+ * that is a server of the first. Only the first knows that the second has failed to respond. */
 static bool counts_for_top(struct http_exchange *x, const struct config_route *r)
 {
 	struct loop *loop = x->conn->loop;
+	bool is_own_error = x->status >= 500 && x->first_byte_us == 0;
 	const struct snapshot_server *server =
 		loop_snapshot(loop)->directory ? assignment_server(&x->assigned, loop) : NULL;
 
 	return x->is_request && !x->is_probe && !x->conn->is_check && !x->conn->hop &&
-	       !(server && server->tag) && !(r && config_route_describes_node(r));
+	       (!server || !server->is_member || is_own_error) &&
+	       !(r && config_route_describes_node(r));
 }
 
 static void count_for_top(struct http_exchange *x)

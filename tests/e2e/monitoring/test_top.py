@@ -9,7 +9,7 @@ import pytest
 
 from harness.lab import SLOW, ip, wait_until
 from harness.labs import dashboard_lab
-from harness.labs.cluster.forward_lab import A, B, CLIENT, NODE_CONF, Handler, forward_labs, route, routes
+from harness.labs.cluster.forward_lab import A, B, C, CLIENT, NODE_CONF, Handler, forward_labs, route, routes
 
 HOSTILE = "/<b>bold</b>"
 UNLOGGED = NODE_CONF.replace('log = { access = "$dir/access.log"; };', "")
@@ -107,14 +107,21 @@ def test_a_page_that_clients_give_up_on_is_failing(labs):
 
 
 def test_a_request_that_a_node_proxies_to_a_member_counts_once(labs):
-    lab = labs(proxies='trusted_proxies = ["10.10.10.0/28"]; client_address = "header:X-Forwarded-For";')
+    proxies = 'trusted_proxies = ["10.10.10.0/28"]; client_address = "header:X-Forwarded-For";'
+    lab = labs(cluster="forward = false;", proxies=proxies)
     front, back = lab.nodes
-    front.changes.update(routes=route(A, to="n"), backends=f""", {{ name = "n"; servers = ["{back.address}:443"];
-        tls = {{ ca = "{lab.authority.pem}"; server_name = "{A}"; }}; health = {{ type = "http"; host = "{A}"; }}; }}""")
-    lab.start()
-    assert [lab.get(A, "/x").result for _ in range(3)] == ["lb-02"] * 3
-    seen = await_requests(front, 3)
-    assert (counts(seen["requested"]), counts(seen["clients"])) == ({f"{A}/x": 3}, {CLIENT: 3})
+    back.changes["listeners"] = f""", {{ name = "plain"; mode = "http"; bind = ["*:80"]; {proxies}
+        routes = ( {route(B)} ); }}"""
+    server = f'servers = ["{back.address}:443"]; tls = {{ ca = "{lab.authority.pem}"; server_name'
+    front.changes.update(routes=routes(route(A, to="n"), route(B, to="p"), route(C, to="w")), backends=f""",
+        {{ name = "n"; {server} = "{A}"; }}; health = {{ type = "http"; host = "{A}"; }}; }},
+        {{ name = "p"; members = "plain"; }},
+        {{ name = "w"; {server} = "wrong.test"; }}; health = {{ type = "none"; }}; retries = 0; }}""")
+    lab.start().await_serving(B, front, back)
+    assert [lab.get(host, "/x").result for host in (A, A, B, B, C)] == ["lb-02"] * 4 + [502]
+    seen = await_requests(front, 5)
+    assert counts(seen["requested"]) == {f"{A}/x": 2, f"{B}/x": 2, f"{C}/x": 1}
+    assert (counts(seen["failing"]), counts(seen["clients"])) == ({f"{C}/x": 1}, {CLIENT: 5})
 
 
 def test_a_request_counts_once_and_stays_text(labs, tmp_path):

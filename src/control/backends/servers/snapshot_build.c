@@ -164,12 +164,14 @@ static void add_tier(struct snapshot_backend *vb, const struct backend *b,
 	for (size_t i = 0; i < b->n_servers; i++) {
 		const struct server *s = b->servers[i];
 		size_t n = vb->n_servers;
+		uint8_t tag;
 
 		if (tier_of(b, s, choice) != tier)
 			continue;
 		vb->servers[n] = server_entry(b, s, vb->servers[n].alias_hashes);
-		vb->servers[n].tag =
-			b->conf->route_by_host ? snapshot_directory_tag(directory, &s->addr) : 0;
+		tag = snapshot_directory_tag(directory, &s->addr);
+		vb->servers[n].is_member = s->member || tag;
+		vb->servers[n].tag = b->conf->route_by_host ? tag : 0;
 		if (tier == TIER_CHOSEN || (tier == TIER_BACKUP && vb->servers[n].tag))
 			vb->tags |= UINT64_C(1) << vb->servers[n].tag;
 		targets[n] = (struct balance_target){

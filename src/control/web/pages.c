@@ -284,8 +284,7 @@ static bool more_access(void *state, struct textbuf *body)
 
 static void page_access(const struct subsystems *deps, struct web_response *a)
 {
-	a->state =
-		access_report_of_cluster(deps->process, deps->servers, deps->member_reports, true);
+	a->state = access_report_new(deps->process, deps->servers, deps->member_reports, true);
 	if (!a->state)
 		return out_of_memory(a);
 	a->type = "application/json";

@@ -16,7 +16,7 @@ static bool write_entries(void *arg, struct report_cursor *at, struct textbuf *o
 	if (at->kind == REPORT_CERTIFICATE)
 		return certs_write_entry(s, at, out);
 	if (!at->state)
-		at->state = access_report_new(s->process, s->servers, true);
+		at->state = access_report_new(s->process, s->servers, NULL, true);
 	out->failed |= !at->state;
 	return at->state && access_report_next_entry(at->state, out);
 }

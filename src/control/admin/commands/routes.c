@@ -183,7 +183,7 @@ static void run_show(struct command *cmd)
 
 	if (cmd->json)
 		return show_json(cmd);
-	cmd->state = access_report_of_cluster(
+	cmd->state = access_report_new(
 		cmd->deps->process, cmd->deps->servers, cmd->deps->member_reports, false);
 	if (!cmd->state)
 		return command_error(cmd, "Out of memory.");

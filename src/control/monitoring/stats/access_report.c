@@ -70,8 +70,8 @@ static void list_hosts(void *arg)
 		add_reported_hosts(list, member_reports_of(list->members, behind.all[i]));
 }
 
-struct access_report *access_report_of_cluster(const struct process *process,
-	struct servers *servers, struct member_reports *members, bool json)
+struct access_report *access_report_new(const struct process *process, struct servers *servers,
+	struct member_reports *members, bool json)
 {
 	struct listing list = {
 		.config = process->config, .members = members, .seen.arena = arena_try_new()};
@@ -92,12 +92,6 @@ struct access_report *access_report_of_cluster(const struct process *process,
 	textbuf_release(&list.hosts);
 	arena_free(list.seen.arena);
 	return report;
-}
-
-struct access_report *access_report_new(
-	const struct process *process, struct servers *servers, bool json)
-{
-	return access_report_of_cluster(process, servers, NULL, json);
 }
 
 /* --- one host --- */

@@ -9,13 +9,10 @@ struct member_reports;
 struct process;
 struct servers;
 
-/* Lists the hosts. `servers` may be NULL. Returns one block for free(), or NULL if out of memory. */
-struct access_report *access_report_new(
-	const struct process *process, struct servers *servers, bool json);
-
-/* Like access_report_new(), but a host that is passed through to members gets the rules that they report. */
-struct access_report *access_report_of_cluster(const struct process *process,
-	struct servers *servers, struct member_reports *members, bool json);
+/* Lists the hosts. With `members`, a host that is passed through gets the rules that they report. `servers` and
+ * `members` may be NULL. Returns one block for free(), or NULL if out of memory. */
+struct access_report *access_report_new(const struct process *process, struct servers *servers,
+	struct member_reports *members, bool json);
 
 /* Like access_report_next(), but appends an entry of this node's report for the balancers. */
 bool access_report_next_entry(struct access_report *report, struct textbuf *out);

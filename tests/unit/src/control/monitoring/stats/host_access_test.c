@@ -67,7 +67,7 @@ static struct config *load(const char *routes, const char *keys, const char *rou
 static void expect_report(struct config *c, const char *expected)
 {
 	struct process process = {.config = c};
-	struct access_report *report = access_report_new(&process, NULL, false);
+	struct access_report *report = access_report_new(&process, NULL, NULL, false);
 	struct textbuf out = {0};
 
 	while (access_report_next(report, &out))

@@ -196,6 +196,8 @@ def test_nothing_looks_wrong_in_the_quickstart_until_something_is(site, tmp_path
         socket = wait_until(lambda: re.search(r"-s (\S+) status", demo.log()), 90, "the quickstart")[1]
         roles = {"lb-01": "balancer", "lb-02": "balancer", "aegis-01": "backend", "aegis-02": "backend"}
         wait_until(lambda: dict(re.findall(r"(?m)^(\S+) +127\S+ +(\w+) +alive", status(socket))) == roles, 30, "roles")
+        members = subprocess.run([AEGISCTL, "-s", socket, "show", "cluster"], capture_output=True, text=True).stdout
+        assert "\nthis node has no VIPs and no vote\n" in members
         with chromium(tmp_path) as browser:
             for port in 8081, 8083:
                 browser.open(f"http://{BALANCER}:{port}/")

@@ -512,6 +512,8 @@ static void write_balancers(const struct subsystems *deps, struct textbuf *out)
 {
 	struct balancers b = count_balancers(deps);
 
+	if (b.all == 0)
+		return textbuf_str(out, "this node has no VIPs and no vote\n");
 	textbuf_fmt(out, "a backend node: no VIPs, no vote; %u of %u balancers are alive\n",
 		b.alive, b.all);
 }

@@ -3,15 +3,17 @@
 #include "base/nearest.h"
 #include "ctl/guesses.h"
 
+#include <getopt.h>
 #include <stdio.h>
 #include <string.h>
+#include <sysexits.h>
 
 /* A command's name is the leading lower-case words of its usage. A test compares the names with
  * the status socket's `help`. */
 static const struct entry {
 	enum { GROUP, MAIN, MORE } kind; /* --help omits MORE */
-	const char *usage, *summary;
-	const char *example; /* the arguments that follow the name, or NULL */
+	const char *usage, *summary;	 /* a list shows only the first line of the summary */
+	const char *example;		 /* the arguments that follow the name, or NULL */
 } entries[] = {
 	{GROUP, "Status", "", ""},
 	{MAIN, "status [all]", "show problems, listeners, servers (default)", "all"},
@@ -28,7 +30,10 @@ static const struct entry {
 	{MAIN, "diagnose NAME[/PATH]", "find out why a host fails, and suggest fixes", "a.example"},
 	{MAIN, "diagnose --check [NAME]", "list problems; exit 2 on a fault", "--check"},
 	{MAIN, "show failures [HOST]", "list recent failed requests and their causes", "--json"},
-	{MAIN, "show top [HOST]", "list busy clients, and slow or failing paths", "a.example"},
+	{MAIN, "show top [HOST]",
+		"list busy clients, and slow or failing paths\n  It covers the whole cluster and "
+		"the last five minutes.",
+		"a.example"},
 	{MAIN, "explain NAME[/PATH]", "show how a request is routed", "'a.example/ method=POST'"},
 	{MORE, "show routes", "list the routes, and who may enter each host", "--json"},
 	{MORE, "show trace FILTER [for TIME]", "follow a client, host or backend", "web for 5m"},
@@ -88,7 +93,7 @@ static const struct entry {
 	{GROUP, "Bans", "", ""},
 	{MAIN, "ban NETWORK [for TIME] [REASON]", "ban on every node", "192.0.2.0/24 for 2h spam"},
 	{MAIN, "unban NETWORK", "remove a ban", "192.0.2.0/24"},
-	{MAIN, "show bans [ADDRESS]", "list bans, or those that cover an address", "--json"},
+	{MAIN, "show bans [ADDRESS]", "list bans, or those that cover an address", "192.0.2.7"},
 	{MORE, "bans export", "print all bans as a plain list", ">bans.txt"},
 	{MORE, "bans import FILE [for TIME]", "ban a list; - is standard input", "bans.txt"},
 	{MORE, "add bans NET,SECONDS,[REASON]…", "add several bans", "192.0.2.7,60, 192.0.2.9,0,"},
@@ -173,8 +178,8 @@ void help_list(bool all)
 				printf("\n%s:\n", group);
 			group = NULL;
 			/* "…" takes three bytes and one column. */
-			printf("  %-*s  %s\n", strstr(e->usage, "…") ? 33 : 31, e->usage,
-				e->summary);
+			printf("  %-*s  %.*s\n", strstr(e->usage, "…") ? 33 : 31, e->usage,
+				(int)strcspn(e->summary, "\n"), e->summary);
 		}
 	}
 	puts("\n`aegisctl help` lists all commands; `aegisctl help COMMAND` gives an example.\n"
@@ -186,21 +191,25 @@ void help_list(bool all)
 	     "Exit status: 0 success, 64 usage error, 1 command refused or daemon unreachable.");
 }
 
+static int best_score(const char *line)
+{
+	int best = 0;
+
+	for (const struct entry *e = entries; e->usage; e++)
+		best = score(e, line) > best ? score(e, line) : best;
+	return best;
+}
+
 bool help_is_command(const char *line)
 {
-	for (const struct entry *e = entries; e->usage; e++)
-		if (score(e, line) > 0)
-			return true;
-	return false;
+	return best_score(line) > 0;
 }
 
 bool help_command(const char *line)
 {
-	int best = 1, shown = 0;
+	int best = best_score(line), shown = 0;
 
-	for (const struct entry *e = entries; e->usage; e++)
-		best = score(e, line) > best ? score(e, line) : best;
-	for (const struct entry *e = entries; e->usage; e++) {
+	for (const struct entry *e = entries; best > 0 && e->usage; e++) {
 		if (score(e, line) != best)
 			continue;
 		printf("%susage: aegisctl %s\n  %s\n", shown++ ? "\n" : "", e->usage, e->summary);
@@ -209,6 +218,28 @@ bool help_command(const char *line)
 				e->example[0] ? " " : "", e->example);
 	}
 	return shown > 0;
+}
+
+bool help_show_command(const char *word)
+{
+	char line[NEAREST_WORD_MAX + 1];
+
+	snprintf(line, sizeof(line), "show %s", word);
+	return best_score(line) > best_score("show") && help_command(line);
+}
+
+int help_misuse(const char *usage, const char *error, const char *found)
+{
+	fprintf(stderr, "aegisctl: %s%s%s%s\n%s", found[0] ? "found \"" : "", found,
+		found[0] ? "\"; " : "", error, usage);
+	return EX_USAGE;
+}
+
+int help_bad_option(const char *usage, char *const *words)
+{
+	return help_misuse(usage, "this option is unknown or lacks its value",
+		strncmp(words[optind - 1], "--", 2) == 0 ? words[optind - 1]
+							 : (char[]){'-', (char)optopt, 0});
 }
 
 void help_forms(const char *word)

@@ -20,4 +20,13 @@ void help_forms(const char *word);
 /* Prints to stderr that `line` is not a command, with the most similar command if there is one. */
 void help_unknown(const char *line);
 
+/* Works like help_command() for `show WORD`. */
+bool help_show_command(const char *word);
+
+/* Prints what was wrong, and then the usage. `found` may be "". Returns the exit status. */
+int help_misuse(const char *usage, const char *error, const char *found);
+
+/* Likewise, for the option that getopt_long() has just refused. */
+int help_bad_option(const char *usage, char *const *words);
+
 #endif

@@ -528,7 +528,10 @@ static int run_help(char *const *words, int n)
 
 	if (is_command)
 		command_help(words, n);
-	if (n > 1 || topics_print(words[0], is_command) || is_command)
+	else if (text_eq(words[0], "password") || text_eq(words[0], "passwd"))
+		is_command = help_command("users add");
+	if (n > 1 || topics_print(words[0], is_command) || is_command ||
+		help_show_command(words[0]))
 		return EXIT_SUCCESS;
 	if (!topics_nearest(words[0]))
 		return command_help(words, n);

@@ -62,7 +62,7 @@ def test_a_word_that_is_a_command_and_a_key_gets_both():
 
 
 @pytest.mark.parametrize("word, meant", [("helth", "health"), ("gzip", "listeners.routes.compress"),
-                                         ("no_qorum", "no_quorum"), ("passwd", "listeners.routes.auth")])
+                                         ("no_qorum", "no_quorum"), ("htpasswd", "listeners.routes.auth")])
 def test_a_near_miss_names_the_topic(word, meant):
     assert f"did you mean `aegisctl help {meant}`?" in run_help(word).stderr
 

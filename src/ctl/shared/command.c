@@ -165,7 +165,9 @@ static enum session_result submit(const struct request *q, const struct revision
 	if (!r)
 		return SESSION_REFUSED;
 	show_changes(q, &c);
-	stale = q->dir ? stale_warn(q->arena, &q->session, &q->content, &c, q->dir) : STALE_NONE;
+	stale = q->dir || q->session.next.restores
+			? stale_warn(q->arena, &q->session, &q->content, &c, q->dir)
+			: STALE_NONE;
 	if (stale == STALE_RESTORES_USER && mode == SESSION_APPLY && !q->is_confirmed) {
 		fputs("aegisctl: to restore a removed user or an old password, add --yes\n"
 		      "Nothing changed.\n",

@@ -178,9 +178,9 @@ static enum stale check_file(struct check *c, size_t i, const char *dir)
 		return STALE_NONE;
 	has_users = draft_is_users_file(c->draft->files[0].data, path);
 	load_past(c->session, p);
-	full = arena_printf(c->arena, "%s%s", path[0] == '/' ? "" : dir, path);
-	restores = has_users && restores_user(c->arena, p, file, predates_history(p, full));
-	if (!restores && (!copy || draft_is_newer(full, changed_ms(p, copy))))
+	full = arena_printf(c->arena, "%s%s", path[0] == '/' || !dir ? "" : dir, path);
+	restores = has_users && restores_user(c->arena, p, file, dir && predates_history(p, full));
+	if (!restores && (!dir || !copy || draft_is_newer(full, changed_ms(p, copy))))
 		return STALE_NONE;
 	session_print(span_str(arena_printf(c->arena, "warning: %s %s", full,
 			      restores ? RESTORES
@@ -188,11 +188,13 @@ static enum stale check_file(struct check *c, size_t i, const char *dir)
 					 "changes")),
 		true);
 	session_print(
-		span_str(copy ? arena_printf(c->arena,
-					"; \"aegisctl export --file %s %s\" prints the active "
-					"copy\n",
-					path, c->session->next.name)
-			      : "\n"),
+		span_str(copy && dir
+				 ? arena_printf(c->arena,
+					   "; \"aegisctl export --file %s %s\" prints the active "
+					   "copy\nTo keep %s, delete %s and try again.\n",
+					   path, c->session->next.name,
+					   has_users ? "the current users" : "that copy", full)
+				 : "\n"),
 		true);
 	return restores ? STALE_RESTORES_USER : STALE_UNDOES_CHANGE;
 }

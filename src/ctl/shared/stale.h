@@ -12,7 +12,7 @@ enum stale {
 };
 
 /* Warns about each such file, and returns the worst finding. Of the main file, it checks only `auth.entries`.
- * `dir` precedes the relative paths. */
+ * `dir` precedes the relative paths. It is NULL for a rollback, where only restored users count. */
 enum stale stale_warn(struct arena *a, const struct session *s,
 	const struct revision_content *active, const struct revision_content *draft,
 	const char *dir);

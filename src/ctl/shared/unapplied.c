@@ -64,8 +64,10 @@ struct revision_content unapplied_record(struct arena *a, const struct revision_
 		return *draft;
 	memcpy(c.files, draft->files, (c.n_files - 1) * sizeof(*c.files));
 	record->path = SOURCES_FILE;
-	/* A change that this revision leaves out must still be reported afterwards. */
-	if (active && active_content->n_files > 0) {
+	/* A change that this revision leaves out must still be reported afterwards. A file that this
+	 * revision only outdates has no such change. */
+	if (active && active_content->n_files > 0 &&
+		sources_find_changed(active, active_content, path)) {
 		record->data = record_of(a, sources_since_ms(active, active_content), lines);
 		if (sources_find_changed(active, &c, path))
 			return c;

@@ -57,5 +57,5 @@ def test_edit_loses_neither_a_refused_edit_nor_newer_users(operator):
     assert "is older than the active revision's copy" in output and " user " not in output
     operator.write_users("bob", "cy")
     assert "+ user cy" in operator.run("edit", "--force", editor="true")
-    assert "- user bob\n- user cy\n+ user ann\n" in operator.run("rollback", "--force", "web", 1)
+    assert "- user bob\n- user cy\n+ user ann\n" in operator.run("rollback", "--force", "--yes", "web", 1)
     assert operator.numbers() == [5, 4, 3, 2, 1]

@@ -154,7 +154,7 @@ def test_a_reload_names_the_edited_file_that_needs_an_apply(operator):
     operator.run("edit", "--force", editor="sed -i s/one/two/")
     assert unapplied(operator) == [str(folder / "users")]
     assert "- user bob" in operator.apply(text) and not unapplied(operator)
-    operator.run("rollback", "--force", 1)
+    operator.run("rollback", "--force", "--yes", 1)
     assert "apply" not in operator.run("reload") and not unapplied(operator)
 
 

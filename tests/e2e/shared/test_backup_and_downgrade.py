@@ -95,7 +95,7 @@ def test_a_restored_node_follows_its_peer_or_serves_the_archived_revision(pair):
         node.output(restore)
         await_site(node, "base")
     assert pair.settle() == 2
-    second.output("aegisctl rollback")
+    second.output("aegisctl rollback --yes")
     pair.owner()
     assert first.get("wiki", user="alice")[0] == 200
 

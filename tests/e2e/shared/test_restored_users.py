@@ -1,4 +1,4 @@
-"""A scripted apply needs --yes to restore a removed user or an old password."""
+"""A scripted apply or rollback needs --yes to restore a removed user or an old password."""
 
 import json
 import os
@@ -36,6 +36,7 @@ def test_a_script_needs_yes_to_restore_a_user_or_a_password(operator):
         operator.write_users("ann", "bob")  # as after a fresh checkout
         assert "add --yes" in operator.apply(GUARDED, status=1)
         assert "brings back a user" in operator.apply(GUARDED, "--dry-run")
+        assert "add --yes" in operator.run("rollback", "--force", status=1)
         assert operator.numbers() == numbers
         assert "brings back a user" in operator.apply(GUARDED, "--yes")
 
@@ -67,8 +68,8 @@ def test_a_script_that_restores_nobody_needs_no_yes(operator):
     assert "brings back" not in operator.apply(GUARDED)
 
     edit_users(operator, "/bob/d")
-    for _ in ("restores bob", "removes him again"):
-        operator.run("rollback", "--force")
+    operator.run("rollback", "--force", "--yes")
+    operator.run("rollback", "--force")  # removes bob again
     assert "add --yes" in operator.apply(GUARDED, status=1)
     operator.apply(GUARDED, "--yes")
 

@@ -402,7 +402,9 @@ static void report(const struct sharing *s)
 		if (path && n++ == 0)
 			puts("The revision has its own copy of each file below, so a reload no "
 			     "longer reads it. To change one:");
-		if (path)
+		if (path && draft_is_users_file(s->content.files[0].data, path))
+			printf("  aegisctl users add|remove NAME %s\n", path);
+		else if (path)
 			printf("  aegisctl edit %s %s\n", s->name, path);
 	}
 	for (const struct change *c = s->changes; c; c = c->previous)

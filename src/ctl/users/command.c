@@ -3,6 +3,7 @@
 #include "ctl/users/command.h"
 
 #include "base/escape.h"
+#include "ctl/help.h"
 #include "ctl/shared/command.h"
 #include "ctl/shared/session.h"
 #include "ctl/users/local.h"
@@ -132,7 +133,8 @@ static bool change_local(const struct users_request *q, struct edit *e)
 				: "Added %s to %s.\n",
 		c->name, path);
 	if (use == USERS_UNUSED && e->place.has_shared)
-		puts("The shared configuration gets this file only with an apply that names it.");
+		puts("Nothing is in effect yet. Name this file in auth.users of the shared "
+		     "configuration, and apply that.");
 	else if (use == USERS_UNUSED && e->place.is_running)
 		puts("The daemon does not use this file yet. Name it in auth.users, and reload.");
 	return true;
@@ -142,12 +144,12 @@ static bool change(const struct users_request *q, struct edit *e)
 {
 	struct shared_change shared = {q->socket, e->place.is_own ? NULL : e->place.shared,
 		q->key_file, e->place.path, edit_text, e};
+	bool ok = e->place.shared ? shared_change_users(&shared) : change_local(q, e);
 
-	if (!(e->place.shared ? shared_change_users(&shared) : change_local(q, e)))
-		return false;
-	if (e->change.n_users == 0)
+	if (ok && e->change.n_users == 0)
 		puts("That was the last user, so nobody can log in.");
-	return true;
+	session_print(span_str(e->place.others), !ok);
+	return ok;
 }
 
 static bool list(struct edit *e, bool json)
@@ -190,16 +192,21 @@ int users_command(const char *socket, char *const *words, int n, bool json)
 		*(option == 'k' ? &q.key_file : &q.shared) = optarg;
 	if (option == 'h')
 		return fputs(usage, stdout) < 0;
-	verb = option == -1 && optind < n ? words[optind++] : "";
-	adds = text_eq(verb, "add");
+	if (option != -1)
+		return help_bad_option(usage, words);
+	verb = optind < n ? words[optind++] : "";
+	adds = q.may_create = text_eq(verb, "add");
 	lists = text_eq(verb, "list");
-	if ((adds || text_eq(verb, "remove")) && optind < n && !json)
-		e.change.name = words[optind++];
+	if (!adds && !lists && !text_eq(verb, "remove"))
+		return help_misuse(usage, "expected add, remove or list", verb);
+	if (!lists && (json || optind == n))
+		return help_misuse(usage, json ? "only list has --json" : "expected a NAME", "");
+	e.change.name = lists ? NULL : words[optind++];
 	q.file = optind < n ? words[optind++] : NULL;
-	if ((!lists && !e.change.name) || optind < n || (q.shared && !revision_is_name(q.shared))) {
-		fputs(usage, stderr);
-		return EX_USAGE;
-	}
+	if (optind < n)
+		return help_misuse(usage, "expected nothing after FILE", words[optind]);
+	if (q.shared && !revision_is_name(q.shared))
+		return help_misuse(usage, "expected the name of a shared configuration", q.shared);
 	error = adds ? users_text_check_name(e.change.name) : NULL;
 	if (error) {
 		fprintf(stderr, "aegisctl: %s\n", error);

@@ -7,12 +7,11 @@
 #include "ctl/lock.h"
 #include "ctl/users/text.h"
 #include "paths/guarded.h"
+#include "paths/paths.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
-#include <libgen.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -36,11 +35,11 @@ bool users_local_read(struct arena *a, const char *path, struct span *ret)
 static int create(const struct users_place *place)
 {
 	bool has_group = geteuid() == 0 && place->group != (gid_t)-1;
-	char dir[PATH_MAX];
 	int fd;
 
-	snprintf(dir, sizeof(dir), "%s", place->path);
-	guarded_make_dir(dirname(dir), 0755, (uid_t)-1, (gid_t)-1); /* usually exists */
+	if (text_starts(place->path, PATHS_CLUSTER_DIR "/"))
+		guarded_make_dir(
+			PATHS_CLUSTER_DIR, 0755, (uid_t)-1, (gid_t)-1); /* usually exists */
 	fd = guarded_open(place->path, O_RDWR | O_CREAT | OPEN_FLAGS, (uid_t)-1);
 	if (fd >= 0 && (fchmod(fd, has_group ? 0640 : 0600) < 0 ||
 			       (has_group && fchown(fd, (uid_t)-1, place->group) < 0)))

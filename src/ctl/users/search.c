@@ -24,8 +24,10 @@ struct search {
 	const struct users_request *request;
 	struct users_place *place; /* the last file that was found */
 	size_t n_found;
-	const char *list;	  /* a line for each of them */
-	const char *unsure;	  /* why this machine may have further files, or NULL */
+	const char *list;   /* a line for each of them */
+	const char *others; /* a line for each file that the command does not mean */
+	bool is_cut_off;    /* the daemon does not run the shared configuration of this node */
+	const char *unsure; /* why this machine may have further files, or NULL */
 	const char *user, *group; /* from the configuration; each may be NULL */
 	uid_t daemon_user;	  /* 0 unless the daemon runs */
 };
@@ -38,13 +40,16 @@ bool users_is_same_file(const char *a, const char *b)
 					x.st_dev == y.st_dev && x.st_ino == y.st_ino);
 }
 
-static void add(struct search *s, const char *shared, const char *path, struct span text)
+static void add(
+	struct search *s, const char *shared, const char *path, struct span text, bool is_wanted)
 {
 	struct arena *a = s->request->arena;
 	const char *line = shared ? arena_printf(a, "  %s --shared %s\n", path, shared)
 				  : arena_printf(a, "  %s\n", path);
 
-	if (strstr(s->list, line) ||
+	if (!is_wanted && !strstr(s->others, line))
+		s->others = arena_printf(a, "%s%s", s->others, line);
+	if (!is_wanted || strstr(s->list, line) ||
 		(!shared && !s->place->shared && users_is_same_file(s->place->path, path)))
 		return;
 	s->list = arena_printf(a, "%s%s", s->list, line);
@@ -83,8 +88,8 @@ static void take_string(void *arg, const struct conf_token *t, const char *path)
 		return;
 	if (strstr(path, "${") || strchr(path, '\\'))
 		s->unsure = "the path of a user file has a variable or an escape";
-	else if (!q->file || users_is_same_file(q->file, path))
-		add(s, NULL, path, span_str(""));
+	else
+		add(s, NULL, path, span_str(""), !q->file || users_is_same_file(q->file, path));
 }
 
 static void search_machine(struct search *s, const char *configuration)
@@ -145,9 +150,10 @@ static bool search_shared(struct search *s, const char *name)
 			"that has the admin key\n",
 			session.next.name, error);
 	for (size_t i = 1; ok && i < c.n_files; i++)
-		if (draft_is_users_file(c.files[0].data, c.files[i].path) &&
-			is_meant(q, c.files[i].path, sources_record(&c), name && !q->shared))
-			add(s, session.next.name, c.files[i].path, c.files[i].data);
+		if (draft_is_users_file(c.files[0].data, c.files[i].path))
+			add(s, session.next.name, c.files[i].path, c.files[i].data,
+				is_meant(q, c.files[i].path, sources_record(&c),
+					name && !q->shared));
 	revision_content_release(&c);
 	revision_free(r);
 	sodium_memzero(&session, sizeof(session));
@@ -188,8 +194,7 @@ static bool search_all(struct search *s, const json_t *daemon)
 	search_machine(s, configuration ? configuration : own_file_default(PATHS_CLUSTER_DIR, buf));
 	if (s->daemon_user != 0)
 		s->place->group = group;
-	if (!daemon && s->place->has_shared)
-		s->unsure = "the daemon, which has the shared configuration, is not reachable";
+	s->is_cut_off = !own && s->place->has_shared;
 	if (!own)
 		return true;
 	s->place->has_shared = true;
@@ -202,33 +207,49 @@ static bool search_all(struct search *s, const json_t *daemon)
 static const char *choose(const struct search *s)
 {
 	const struct users_request *q = s->request;
+	const char *path = q->file ? q->file : PATHS_CLUSTER_DIR "/users";
+	bool is_missing = access(path, F_OK) < 0 && errno == ENOENT;
 
+	/* An existing file may be the unused original of a revision's copy. */
+	if (s->is_cut_off && (!q->file || (s->n_found == 0 && !(is_missing && q->may_create))))
+		return arena_printf(q->arena,
+			"the users are in the shared configuration, which this node is not "
+			"running; "
+			"%s aegislb, or use another node\n",
+			s->place->is_running ? "restart" : "start");
+	if (s->n_found == 0 && s->others[0])
+		s->place->others = arena_printf(
+			q->arena, "The configuration uses these user files:\n%s", s->others);
 	if (s->n_found > 1)
 		return arena_printf(q->arena,
 			"there are several user files; add one of these to the command:\n%s",
 			s->list);
 	if (s->n_found == 0 && q->shared)
-		return arena_printf(q->arena, "the shared configuration %s has no user file %s\n",
-			q->shared, q->file ? q->file : "yet");
+		return arena_printf(q->arena, "the shared configuration %s has no user file %s\n%s",
+			q->shared, q->file ? q->file : "yet", s->place->others);
 	if (s->unsure && !q->file)
 		return arena_printf(q->arena, "name the user file, because %s\n", s->unsure);
+	if (s->n_found == 0 && is_missing && !q->may_create)
+		return arena_printf(
+			q->arena, "there is no user file %s\n%s", path, s->place->others);
 	if (s->n_found == 0)
-		s->place->path = q->file ? q->file : PATHS_CLUSTER_DIR "/users";
+		s->place->path = path;
 	return NULL;
 }
 
 bool users_search(const struct users_request *q, struct users_place *ret)
 {
-	struct search s = {.request = q, .place = ret, .list = ""};
+	struct search s = {.request = q, .place = ret, .list = "", .others = ""};
 	int error = client_probe(q->socket);
 	bool is_absent = error == ENOENT || error == ECONNREFUSED || (error == EACCES && q->file);
 	json_t *daemon = is_absent ? NULL : client_run_json(q->socket, "show user-files json");
 	const char *refusal;
 	bool ok;
 
-	*ret = (struct users_place){.is_running = daemon != NULL};
+	*ret = (struct users_place){.others = "", .is_running = daemon != NULL};
 	ok = (daemon || is_absent) && search_all(&s, daemon);
 	json_decref(daemon);
+	s.is_cut_off &= error != EACCES; /* anyone may prepare a file for an apply */
 	refusal = ok ? choose(&s) : NULL;
 	if (refusal)
 		session_print(span_str(arena_printf(q->arena, "aegisctl: %s", refusal)), true);

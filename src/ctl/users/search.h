@@ -11,6 +11,7 @@ struct users_request {
 	struct arena *arena;
 	const char *socket;
 	const char *file, *shared, *key_file; /* from the command line; each may be NULL */
+	bool may_create;
 };
 
 struct users_place {
@@ -18,9 +19,11 @@ struct users_place {
 	const char *shared; /* the configuration that has the file; NULL: this machine has it */
 	bool is_own;	    /* the node runs that shared configuration */
 	struct span text;   /* of a shared file */
-	bool is_running;    /* the daemon responds */
-	bool has_shared;    /* the node has a shared configuration */
-	gid_t group;	    /* the daemon's, or -1 */
+	const char
+		*others; /* if the configuration does not use `path`, a list of its files; or "" */
+	bool is_running; /* the daemon responds */
+	bool has_shared; /* the node has a shared configuration */
+	gid_t group;	 /* the daemon's, or -1 */
 };
 
 /* Returns false after printing the error. The strings of the result are in the arena. */

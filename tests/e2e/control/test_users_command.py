@@ -58,6 +58,11 @@ def test_a_change_is_in_effect_when_the_command_returns(tmp_path):
         assert "nobody can log in" in users(tmp_path, "remove", "zoë")
         assert login(port, "zoë") == 401
 
+        used = f"uses these user files:\n  {tmp_path}/staff\n"
+        assert users(tmp_path, "add", "bob", "hunter2").endswith(used)
+        assert users(tmp_path, "add", "bob", "typo/users", status=1).endswith(used) and not (tmp_path / "typo").exists()
+        assert users(tmp_path, "remove", "bob", "win", status=1).endswith(f"no user file win\nThe configuration {used}")
+
         daemon.write(listener(port, "staff", "guests"))
         assert f"{tmp_path}/guests\n" in users(tmp_path, "add", "bob", status=1)
         assert "does not use this file yet" in users(tmp_path, "add", "bob", "guests")
@@ -88,12 +93,19 @@ def test_bad_input_changes_nothing(tmp_path):
         assert error in users(tmp_path, "add", name, "staff", status=64)
     for password, error in (("", "empty"), ("x" * 73, "72 bytes"), ("ü" * 37, "72 bytes"), ("a\0b", "control")):
         assert error in users(tmp_path, "add", "ann", "new", stdin=password, status=1)
-    for words, error in (("remove bob staff", "has no user bob"), ("remove bob new", "No such file"),
+    for words, error in (("remove bob staff", "has no user bob"), ("remove bob new", "no user file new"),
                          ("add bob a.conf", "not a user file"), ("add bob wide", "UTF-8"), ("add bob .", "directory")):
         assert error in users(tmp_path, *words.split(), status=1)
-    for words in ("", "add", "delete ann", "list a b", "add ann staff --json", "add ann --force"):
-        assert "usage:" in users(tmp_path, *words.split(), status=64)
+    for words, error in (("", "expected add"), ("add", "NAME"), ("delete ann", '"delete"'), ("list a b", '"b"'),
+                         ("add ann staff --json", "--json"), ("add ann --force", '"--force"'), ("add -bc a", '"-b"')):
+        assert re.match(f"aegisctl: .*{error}.*\nusage:", users(tmp_path, *words.split(), status=64))
     assert {file.name: file.read_bytes() for file in tmp_path.iterdir()} == files
+
+
+def test_help_finds_a_command_by_a_familiar_word():
+    for words, text in (("password", "users add"), ("passwd", "users add"), ("top", "usage: aegisctl show top"),
+                        ("show top", "whole cluster and the last five minutes"), ("show bans", "bans 192.0.2.7")):
+        assert text in subprocess.check_output([AEGISCTL, "help", *words.split()], text=True)
 
 
 def test_commands_at_the_same_time_lose_no_user(tmp_path):

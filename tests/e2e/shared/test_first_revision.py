@@ -80,6 +80,9 @@ def test_a_running_site_becomes_a_pair_that_either_machine_can_change(tmp_path):
         assert "init --vip ADDRESS/BITS --shared web" in first.run("aegisctl export").stdout
         output = first.output(INIT)
         assert f"{CONF}.before-shared" in output and "admin key" in output and "@include" not in output
+        assert "aegisctl users add|remove NAME aegislb/conf.d/users" in output
+        for file in ("", "/etc/aegislb/conf.d/users"):
+            assert "restart aegislb" in first.run(f"echo secret | aegisctl users add lost {file}").stdout
         assert first.path(f"{CONF}.before-shared").read_text() == WORKING
         own = first.path(CONF).read_text()
         assert all(line in own for line in ("# Two are enough.\nworkers = 2;", "socket_mode", 'group = "aegislb"'))

@@ -4,6 +4,8 @@
 
 #include "base/hostname.h"
 #include "ctl/certs/folder.h"
+#include "ctl/help.h"
+#include "ctl/shared/session.h"
 
 #include <getopt.h>
 #include <spawn.h>
@@ -17,8 +19,9 @@ static const char usage[] =
 	"usage: aegisctl certs export [OPTION]... HOST DIRECTORY\n"
 	"\n"
 	"Writes the certificate that this node serves for HOST to fullchain.pem and privkey.pem\n"
-	"in DIRECTORY, if it has changed. New files belong to the owner of DIRECTORY, and later\n"
-	"ones keep their owner and mode. Run it as root or as the daemon's user.\n"
+	"in DIRECTORY, if it has changed. The first export gives the files to the owner of\n"
+	"DIRECTORY. If you change their owner or mode, later exports keep your change.\n"
+	"Run it as root or as the daemon's user.\n"
 	"`aegisctl show certs` lists the certificates.\n"
 	"\n"
 	"  --then COMMAND   run this shell command after a change, and again with each export\n"
@@ -50,13 +53,17 @@ static bool run_then(char *command)
 	return status == 0;
 }
 
-/* The pair is fetched under the lock, so that a slow export cannot put back an older one. */
+/* The pair is fetched again under the lock, so that a slow export cannot put back an older one. */
 static bool export_to(const struct request *q, const struct certs_folder *folder)
 {
 	struct certs_pair pair;
 
 	if (!certs_pair_find(q->arena, q->socket, q->host, q->key_type, &pair))
 		return false;
+	if (pair.trouble[0])
+		session_print(span_str(arena_printf(
+				      q->arena, "warning: the certificate %s\n", pair.trouble)),
+			true);
 	if (!certs_folder_has(folder, &pair)) {
 		if (!certs_folder_write(folder, &pair))
 			return false;
@@ -84,21 +91,25 @@ int certs_command(const char *socket, char *const *words, int n)
 	bool ok;
 
 	optind = opterr = 0;
-	while ((option = getopt_long(n, words, "h", options, NULL)) != -1) {
+	while ((option = getopt_long(n, words, "h", options, NULL)) == 't' || option == 'k') {
 		if (option == 't')
 			q.then = optarg;
-		else if (option == 'k' && (text_eq(optarg, "rsa") || text_eq(optarg, "ecdsa")))
+		else if (text_eq(optarg, "rsa") || text_eq(optarg, "ecdsa"))
 			q.key_type = optarg;
 		else
-			break;
+			return help_misuse(usage, "expected rsa or ecdsa", optarg);
 	}
 	if (option == 'h')
 		return fputs(usage, stdout) < 0;
-	if (option != -1 || n - optind != 3 || !text_eq(words[optind], "export") ||
-		!words[optind + 2][0]) {
-		fputs(usage, stderr);
-		return EX_USAGE;
-	}
+	if (option != -1)
+		return help_bad_option(usage, words);
+	if (n - optind < 3 || !text_eq(words[optind], "export") || !words[optind + 2][0])
+		return help_misuse(usage, "expected export, a HOST and a DIRECTORY", "");
+	if (n - optind > 3)
+		return help_misuse(usage,
+			q.then ? "put the whole command of --then in quotes"
+			       : "expected nothing after DIRECTORY",
+			words[optind + 3]);
 	star = text_starts(words[optind + 1], "*.") ? 2 : 0;
 	if (hostname_normalize(span_str(words[optind + 1] + star), host + star) <= 0) {
 		fprintf(stderr,
@@ -107,8 +118,13 @@ int certs_command(const char *socket, char *const *words, int n)
 		return EX_USAGE;
 	}
 	q.arena = arena_new();
-	ok = certs_folder_open(q.arena, words[optind + 2], &folder) && export_to(&q, &folder);
-	certs_folder_close(&folder);
+	/* Without a certificate, no folder is created. */
+	ok = certs_pair_find(q.arena, socket, host, q.key_type, &(struct certs_pair){0});
+	if (ok) {
+		ok = certs_folder_open(q.arena, words[optind + 2], &folder) &&
+		     export_to(&q, &folder);
+		certs_folder_close(&folder);
+	}
 	arena_free(q.arena);
 	return ok ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -19,7 +19,7 @@
 #define PENDING "pending"
 #define NEW_LINK "link"
 
-enum { FLAGS = O_CLOEXEC | O_NOCTTY | O_NONBLOCK };
+enum { FLAGS = O_CLOEXEC | O_NOCTTY | O_NONBLOCK, KEPT_SIZE = 96 };
 
 /* Keeps errno. */
 static void close_if_open(int fd)
@@ -132,17 +132,36 @@ static bool mark_pending(const struct certs_folder *f)
 	       fsync(f->_own) == 0;
 }
 
-/* Files from elsewhere cannot be replaced in one step. The old chain then goes first, so that it never stands
- * beside the new key. */
+/* Renames a file or link of another origin to an unused name, which it appends to `kept`. */
+static bool set_aside(int dir, const char *name, const char *target, char kept[KEPT_SIZE])
+{
+	char unused[KEPT_SIZE / 3];
+	struct stat st;
+
+	if (links_to(dir, name, target))
+		return true;
+	snprintf(unused, sizeof(unused), "%s.orig", name);
+	for (int i = 2; fstatat(dir, unused, &st, AT_SYMLINK_NOFOLLOW) == 0; i++)
+		snprintf(unused, sizeof(unused), "%s.orig.%d", name, i);
+	if (renameat(dir, name, dir, unused) < 0)
+		return errno == ENOENT;
+	strcat(strcat(kept, kept[0] ? " and " : ""), unused);
+	return true;
+}
+
+/* Files from elsewhere cannot be replaced in one step. Both then go first, so that an old one never stands
+ * beside a new one. */
 static bool publish(const struct certs_folder *f, const char *version)
 {
 	const char *chain = OWN "/" CURRENT "/" CHAIN, *key = OWN "/" CURRENT "/" KEY;
+	char kept[KEPT_SIZE] = "";
+	bool ok = set_aside(f->_dir, CHAIN, chain, kept) && set_aside(f->_dir, KEY, key, kept) &&
+		  set_link(f, f->_own, CURRENT, version) && set_link(f, f->_dir, KEY, key) &&
+		  set_link(f, f->_dir, CHAIN, chain);
 
-	if (!(links_to(f->_dir, CHAIN, chain) && links_to(f->_dir, KEY, key)) &&
-		unlinkat(f->_dir, CHAIN, 0) < 0 && errno != ENOENT)
-		return false;
-	return set_link(f, f->_own, CURRENT, version) && set_link(f, f->_dir, KEY, key) &&
-	       set_link(f, f->_dir, CHAIN, chain);
+	if (kept[0])
+		printf("Kept what was in %s as %s.\n", f->path, kept);
+	return ok;
 }
 
 bool certs_folder_write(const struct certs_folder *f, const struct certs_pair *pair)

@@ -17,7 +17,7 @@ void certs_folder_close(struct certs_folder *f);
 /* Tests whether the folder has exactly this pair. */
 bool certs_folder_has(const struct certs_folder *f, const struct certs_pair *pair);
 
-/* Replaces both files in one step. The change is then pending. */
+/* Replaces both files in one step, and renames those of another origin. The change is then pending. */
 bool certs_folder_write(const struct certs_folder *f, const struct certs_pair *pair);
 
 /* A change is pending until the command of --then has succeeded. */

@@ -118,7 +118,7 @@ bool certs_pair_find(struct arena *a, const char *socket, const char *host, cons
 	struct certs_pair *ret)
 {
 	const char *command = arena_printf(a, "get chain %s %s --json", host, key_type);
-	const char *error = NULL, *trouble = "";
+	const char *error = NULL;
 	bool is_denied = false;
 
 	for (int i = 0; i == 0 || (error && !is_denied && i < ATTEMPTS); i++) {
@@ -130,13 +130,10 @@ bool certs_pair_find(struct arena *a, const char *socket, const char *host, cons
 		if (!reply)
 			return false;
 		error = find_key(a, socket, reply, ret, &is_denied);
-		trouble = arena_strdup(a, string_at(reply, "trouble"));
+		ret->trouble = arena_strdup(a, string_at(reply, "trouble"));
 		json_decref(reply);
 	}
 	if (error)
 		session_print(span_str(arena_printf(a, "aegisctl: %s\n", error)), true);
-	else if (trouble[0])
-		session_print(
-			span_str(arena_printf(a, "warning: the certificate %s\n", trouble)), true);
 	return !error;
 }

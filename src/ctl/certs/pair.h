@@ -6,6 +6,7 @@
 
 struct certs_pair {
 	const char *chain, *key; /* PEM; the key matches the first certificate */
+	const char *trouble;	 /* why clients may refuse the certificate, or "" */
 };
 
 /* `host` is a normalized name, and `key_type` is "rsa", "ecdsa" or "". The result is in the arena. Returns false

@@ -91,7 +91,8 @@ def test_files_are_replaced_only_after_a_change_and_keep_their_owner(tmp_path):
             assert exported(tmp_path).startswith(ca.read(f"{name}.crt"))
         assert "No certificate" in export(tmp_path, host="other.test", status=1)
         assert "expected a host" in export(tmp_path, host="a.test;reload", status=64)
-        assert "usage:" in export(tmp_path, "--key-type", "dsa", status=64)
+        for words, error in (("--key-type ec", "rsa or ecdsa"), ("--then echo reload", "in quotes"), ("--x", '"--x"')):
+            assert error in export(tmp_path, *words.split(), status=64).partition("\nusage:")[0]
 
 
 def test_a_key_that_only_its_folder_protected_does_not_become_public(tmp_path):
@@ -102,16 +103,20 @@ def test_a_key_that_only_its_folder_protected_does_not_become_public(tmp_path):
     old.write_text("old")
     old.chmod(0o644)
     key.symlink_to(old)
+    for name in ("fullchain.pem", "fullchain.pem.orig"):
+        (key.parent / name).write_text(name)
     with Daemon(tmp_path).running(listener('certificates = ["site.pem"];')):
-        export(tmp_path)
+        assert "as fullchain.pem.orig.2 and privkey.pem.orig.\n" in export(tmp_path)
     assert key.stat().st_mode & 0o777 == 0o640 and old.read_text() == "old"
+    assert [file.read_text() for file in sorted(key.parent.glob("*.orig*"))] == [
+        "fullchain.pem.orig", "fullchain.pem", "old"]
 
 
 def test_a_placeholder_is_not_exported(tmp_path):
     acme = f'acme = {{ agree_tos = true; directory = "https://127.0.0.1:{unused_port()}/dir"; }};'
     with Daemon(tmp_path).running(acme + listener("acme = true;")):
         assert "only a temporary certificate" in export(tmp_path, "--then", "touch ran", status=1)
-    assert not list(tmp_path.glob("out/*.pem")) and not (tmp_path / "ran").exists()
+    assert not (tmp_path / "out").exists() and not (tmp_path / "ran").exists()
 
 
 @pytest.mark.real_root

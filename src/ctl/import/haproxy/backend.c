@@ -489,7 +489,7 @@ static void set_balance(struct builder *b, struct conf *backend)
 		conf_string(backend, "balance", algorithm);
 	else if (hap_among(algorithm, "random|random(2)"))
 		conf_string(backend, "balance", "random2");
-	else if (hap_among(algorithm, "uri|hdr(*|url_param|hash"))
+	else if (line && hap_among(algorithm, "uri|hdr(*|url_param|hash"))
 		set_hash(b, line, backend);
 	else if (!hap_among(algorithm, "roundrobin|static-rr"))
 		hap_differs(h, line, "aegislb has no such algorithm, and uses round-robin");

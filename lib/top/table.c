@@ -135,7 +135,7 @@ static __attribute__((noinline)) size_t insert(
 	if (e)
 		t->exact_from_minute = t->minute + MINUTES;
 	if (!e || e->room < host.n + name.n) {
-		e = realloc(e, sizeof(*e) + host.n + name.n);
+		e = realloc(s->entries[way], sizeof(*e) + host.n + name.n);
 		if (!e)
 			return TOP_WAYS;
 		e->room = host.n + name.n;

@@ -136,6 +136,7 @@ static bool mark_pending(const struct certs_folder *f)
 static bool set_aside(int dir, const char *name, const char *target, char kept[KEPT_SIZE])
 {
 	char unused[KEPT_SIZE / 3];
+	size_t used = strlen(kept);
 	struct stat st;
 
 	if (links_to(dir, name, target))
@@ -145,7 +146,7 @@ static bool set_aside(int dir, const char *name, const char *target, char kept[K
 		snprintf(unused, sizeof(unused), "%s.orig.%d", name, i);
 	if (renameat(dir, name, dir, unused) < 0)
 		return errno == ENOENT;
-	strcat(strcat(kept, kept[0] ? " and " : ""), unused);
+	snprintf(kept + used, KEPT_SIZE - used, "%s%s", used > 0 ? " and " : "", unused);
 	return true;
 }
 

@@ -76,7 +76,7 @@ static bool is_removed(struct login_watch *w)
 		w->missing_since.us = 0;
 		return false;
 	}
-	seen = auth->file && files ? (struct mono){files->checked_us} : loop_now(loop);
+	seen.us = auth->file && files ? files->checked_us : loop_now(loop).us;
 	if (w->missing_since.us == 0)
 		w->missing_since = seen;
 	return mono_reached(seen, mono_add_ms(w->missing_since, MISSING_MS));

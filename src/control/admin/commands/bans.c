@@ -191,7 +191,7 @@ static void write_ban(struct command *cmd, const struct ban *ban, struct mono no
 static void run_show(struct command *cmd)
 {
 	const struct bans *b = cmd->deps->bans;
-	struct addr_prefix given, *p = cmd->n_args > 2 ? &given : NULL;
+	struct addr_prefix given = {0}, *p = cmd->n_args > 2 ? &given : NULL;
 	struct mono now = mono_now();
 	size_t shown = 0;
 

@@ -187,14 +187,14 @@ static void on_asked(void *arg, const struct inquiry_request *q, struct span que
 	struct wire_writer w = wire_write(bytes, sizeof(bytes));
 	uint64_t now = now_ms();
 	struct failure_row row;
-	uint16_t slot;
+	unsigned slot;
 
 	(void)question;
 	f->table.generation = f->deps.process->generation->number;
 	for (slot = q->page; slot < FAILURE_KINDS_MAX; slot++)
 		if (read_row(f, slot, now, &row) && !failure_row_write(&w, &row))
 			break;
-	inquiry_reply(f->inquiry, q, slot < FAILURE_KINDS_MAX ? slot : 0,
+	inquiry_reply(f->inquiry, q, slot < FAILURE_KINDS_MAX ? (uint16_t)slot : 0,
 		span_of(bytes, wire_written(&w)));
 }
 

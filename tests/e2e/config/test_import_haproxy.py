@@ -98,7 +98,7 @@ def send(site: actors.Site, address: str, request: str) -> dict[str, Any]:
         result.pop("x-frame-options", None)
     if "www-authenticate" in result:
         result["www-authenticate"] = result["www-authenticate"].split(",")[0]
-    if response.status == 418 or b"soon" in body:
+    if response.status == 418 or (b"soon" in body and b"<script" not in body):  # not the dashboard
         result |= {"body": body, "type": seen["content-type"]}
     return result | {"result": seen.get("x-server", response.status)}
 

@@ -161,7 +161,7 @@ static void begin(struct lab *l)
 		&bans_subsystem, &announcements_subsystem, &member_servers_subsystem,
 		&auto_bans_subsystem, &failures_subsystem, &state_subsystem, &maintenance_subsystem,
 		&alerts_subsystem, &shared_health_subsystem, &broken_hosts_subsystem,
-		&admin_subsystem, &host_subsystem};
+		&member_reports_subsystem, &admin_subsystem, &host_subsystem};
 	static struct sockets no_sockets;
 	struct cluster_ports ports = CLUSTER_PORTS_NONE;
 	struct subsystems *c = &l->control;

@@ -565,6 +565,11 @@ bool route_names_host(const struct config_listener *l, struct span host)
 {
 	int at = hostmatch_find(l->match, host);
 
+	for (const struct config_alpn_routes *a = l->by_alpn; a && at == HOSTMATCH_NONE;
+		a = a->next)
+		at = hostmatch_find(a->match, host);
+	if (l->mode != MODE_HTTP)
+		return at != HOSTMATCH_NONE && l->routes[at].n_names > 0;
 	return at != HOSTMATCH_NONE && l->hosts[at].n_routes > 0 &&
 	       l->routes[l->hosts[at].routes[0]].n_names > 0;
 }

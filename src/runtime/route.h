@@ -38,7 +38,7 @@ struct span route_protocol(const struct config_listener *listener, const struct 
  * path is forwarded. */
 int route_find(const struct config_listener *listener, struct match_input *in, size_t *ret_skip);
 
-/* Tests whether a route names the host. A route for any host does not count. */
+/* Tests whether a route of a listener in any mode names the host. A route for any host does not count. */
 bool route_names_host(const struct config_listener *l, struct span host);
 
 /* Tests whether a route has exactly this normalised host, which a client therefore has not invented. */

@@ -22,6 +22,7 @@ from harness.labs import dashboard_lab
 from harness.labs.cluster.acme_cluster import CA_ADDRESS, REDIRECT, AcmeCluster
 from harness.labs.dashboard_lab import URL
 from harness.labs.monitoring_lab import show
+from harness.labs.mtls_lab import Ca, Daemon, unused_port
 from harness.peers.api_mocks import Api, webhook
 from harness.peers.threaded_server import CallbackServer
 
@@ -240,3 +241,14 @@ def test_the_banner_counts_only_the_cause_that_it_names(site, tmp_path):
         browser.open()
         browser.wait("#problems p", "shop.test: 3 requests got 500 in the last 5 minutes")
         browser.wait("#problems small", "1 request got 502 for another cause")
+
+
+@pytest.mark.parametrize("alpn", ["", 'alpn = ["imap"];'])
+def test_an_expired_certificate_of_a_tcp_listener_names_its_host(tmp_path, alpn):
+    Ca(tmp_path, "root").issue("site", "server", "-startdate 20200101000000Z -enddate 20200201000000Z")
+    text = f"""listeners = ( {{ name = "mail"; mode = "tcp"; bind = "127.0.0.1:{unused_port()}";
+        tls = {{ certificates = ["site.pem"]; {alpn} }};
+        routes = ( {{ sni = "mail.example.test"; {alpn} servers = ["127.0.0.1:1"]; health = "off"; }} ); }} );"""
+    with Daemon(tmp_path).running(text) as lb:
+        problems = show(lb, "problems")["problems"]
+    assert [p["hosts"] for p in problems if p["kind"] == "certificate"] == ["mail.example.test"]

@@ -37,14 +37,14 @@ static void describe_tests(const struct outlier_group *g, struct outlier_server 
 	if (s->tests_failed >= TESTS) {
 		s->status.cause = OUTLIER_ERRORS;
 		snprintf(text, OUTLIER_EVIDENCE_MAX,
-			"it failed clients' requests, and %u test requests in a row that a sibling "
-			"served",
+			"it failed clients' requests, and %u test requests in a row that another "
+			"server served",
 			s->tests_failed);
 		return;
 	}
 	s->status.cause = OUTLIER_SILENT;
 	n = outlier_describe_silence(g, s);
-	snprintf(text + n, OUTLIER_EVIDENCE_MAX - n, "; a sibling responds in %" PRIu64 " ms",
+	snprintf(text + n, OUTLIER_EVIDENCE_MAX - n, "; another server responds in %" PRIu64 " ms",
 		s->witness_ms ? s->witness_ms : 1);
 }
 
@@ -59,14 +59,14 @@ static void describe_run(
 	if (is_delay && r->in_a_row >= IN_A_ROW) {
 		s->status.cause = OUTLIER_SILENT;
 		n = outlier_describe_silence(g, s);
-		snprintf(text + n, OUTLIER_EVIDENCE_MAX - n, "; its siblings served %" PRIu64,
+		snprintf(text + n, OUTLIER_EVIDENCE_MAX - n, "; the other servers served %" PRIu64,
 			r->siblings.good);
 		return;
 	}
 	s->status.cause = is_delay ? OUTLIER_SLOW : OUTLIER_ERRORS;
 	snprintf(text, OUTLIER_EVIDENCE_MAX,
 		"%" PRIu64 " of %" PRIu64 " requests %s, against %" PRIu64 " of %" PRIu64
-		" on its siblings",
+		" on the other servers",
 		r->own.bad, r->own.bad + r->own.good, is_delay ? "were overdue" : "failed",
 		r->siblings.bad, r->siblings.bad + r->siblings.good);
 }
@@ -176,16 +176,16 @@ static const char *why_undo(struct outlier_group *g, const struct outlier_server
 	if (!is_spared && s->ejection.was_dead && s->dead_since.us == 0)
 		return "it responds again";
 	if (g->working == 0 && outlier_partner_is_broken(g) && g->partner.reply.in_service > 0)
-		return "its siblings fail too";
+		return "the other servers fail too";
 	if (!is_spared && (!awaits_lease || outlier_partner_is_broken(g)))
-		return g->working == 0 && g->in_service > 0 ? "its siblings fail too"
+		return g->working == 0 && g->in_service > 0 ? "the other servers fail too"
 							    : "too few other servers are left";
 	if (is_silent(g, s) || must_stay_out(g, s) || !is_in_vain(s))
 		return NULL;
 	/* Without a pause, overloaded servers would pass their backlog back and forth. */
 	g->paused_until = mono_add_ms(g->now, PAUSE_MS);
 	g->was_confirmed = s->is_confirmed;
-	return "its siblings do no better";
+	return "the other servers do no better";
 }
 
 static void watch_siblings(struct outlier_group *g, struct outlier_server *s)

@@ -88,10 +88,11 @@ static const char *why_clients_stay(const struct outlier_group *g, const struct 
 	if (!g->may_eject)
 		return "the backend does not eject servers";
 	if (!has_siblings(g))
-		return "it has no sibling";
+		return "the backend has no other server";
 	if (s->dead_since.us != 0 || (s->tests_failed >= TESTS && !s->is_confirmed))
-		return "no sibling passes a test request";
-	return binds ? "they are bound to it, and no test shows that another would serve them"
+		return "no other server passes a test request";
+	return binds ? "their sessions are on it, and no test shows that another server would "
+		       "serve them"
 		     : "it still serves requests";
 }
 

@@ -44,7 +44,7 @@ static void show_mirroring(const json_t *mirroring)
 	json_object_foreach(json_object_get(mirroring, "on_sockets"), reason, n) on_sockets +=
 		json_integer_value(n);
 	finish_line(0,
-		"%llu mirrored, %llu confirmed by a peer, %llu on sockets, %llu copies for "
+		"%llu mirrored, %llu confirmed by a peer, %llu not mirrored, %llu copies for "
 		"takeover",
 		(unsigned long long)field_number(mirroring, "mirrored"),
 		(unsigned long long)field_number(mirroring, "confirmed"),

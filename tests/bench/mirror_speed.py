@@ -92,7 +92,7 @@ def measure(setup: Setup, case: Case, column: str, seed: int) -> float:
     with contextlib.ExitStack() as stack:
         site = Site(setup, Route("two tiers", "client", "tiers"), stack)
         site.connect(replace(case.line, seed=seed))
-        start(site, setup.programs[column], column != "on sockets")
+        start(site, setup.programs[column], column != "not mirrored")
         if "mirror_unavailable" in ask(site.folder / "proxy.sock", "show problems json"):
             raise Failure("this build or this kernel cannot mirror connections")
         pause = ["--rate", f"{3600 // case.idle_s}/h"] if case.idle_s else []
@@ -144,7 +144,7 @@ def main() -> None:
     parser.add_argument("--jobs", type=int, default=1, help="measurements at once, each on its own line (%(default)s)")
     parser.add_argument("--tcp", default="bbr,cubic", help="the default congestion controls to try (%(default)s)")
     options = parser.parse_args()
-    programs = {"on sockets": options.aegislb, "mirrored": options.aegislb}
+    programs = {"not mirrored": options.aegislb, "mirrored": options.aegislb}
     programs.update({"old": options.old} if options.old else {})
     cases = [case for case in CASES if re.search(options.only, case.name)]
     with tempfile.TemporaryDirectory(prefix="aegislb-mirror-speed-", dir="/dev/shm") as folder:

@@ -32,7 +32,7 @@ static void write_metrics(struct metrics_writer *w)
 		capacity = GAUGE("mirror_capacity",
 			"Size of the table of mirrored connections and copies; 0 without one."),
 		sockets = GAUGE("mirror_socket_connections",
-			"Connections of mirroring listeners that are still on sockets."),
+			"Connections of mirroring listeners that are not mirrored."),
 		dropped = COUNTER(
 			"mirror_dropped_packets", "Packets that the packet path has dropped.");
 	const struct load *load = w->deps->load;

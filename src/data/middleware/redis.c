@@ -160,8 +160,8 @@ static void report(struct redis *r, const char *why)
 
 	r->outage_reported = why != NULL;
 	if (event && why &&
-		asprintf(&event->items.away, "%s is away: %.200s", r->config->redis.address, why) <
-			0)
+		asprintf(&event->items.away, "%s is unavailable: %.200s", r->config->redis.address,
+			why) < 0)
 		event->items.away = NULL;
 	loop_send_event(loop, event);
 }
@@ -489,7 +489,7 @@ static void check_timeout(struct redis *r)
 	if (waited_us < limit_us)
 		set_timer(r, limit_us - waited_us);
 	else
-		mark_down(r, "no answer within redis.timeout");
+		mark_down(r, "no response within redis.timeout");
 }
 
 /* Allows extra time for the keeper and a TLS handshake while no request waits, because redis.timeout

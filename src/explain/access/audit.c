@@ -112,7 +112,7 @@ static struct config *run_search(struct config *c, struct config_report *report,
 	/* Without a complete screening, a starred route could get past an access rule. */
 	if (!s.scratch || !arena_try_both(c->arena, s.scratch, search, &s))
 		(s.is_screening ? config_report_fail : config_report_warn)(
-			report, "out of memory while looking for open doors");
+			report, "out of memory while looking for unprotected routes");
 	arena_free(s.scratch);
 	if (report->n_errors == 0)
 		return c;

@@ -46,8 +46,9 @@ void audit_add(struct audit *s, enum finding_kind kind, struct config_place at, 
 	*s->last = finding;
 	s->last = &finding->next;
 	s->n_findings += kind != FINDING_LEFT_OUT; /* the screening must not stop at FINDINGS_MAX */
-	config_report_warn(s->report, arena_printf(s->scratch, "%s: %s%s", finding->place,
-					      kind == FINDING_LEFT_OUT ? "" : "open door: ", text));
+	config_report_warn(
+		s->report, arena_printf(s->scratch, "%s: %s%s", finding->place,
+				   kind == FINDING_LEFT_OUT ? "" : "unprotected route: ", text));
 }
 
 void audit_add_sample(struct audit *s, struct route_ref open, bool is_error, const char *predicate)
@@ -62,7 +63,7 @@ void audit_add_sample(struct audit *s, struct route_ref open, bool is_error, con
 		return audit_add(s, FINDING_UNPROTECTED, at, s->sample->host, text);
 	s->n_findings++;
 	config_report_fail(s->report,
-		arena_printf(s->scratch, "%s:%u: open door: %s", at.file, at.line, text));
+		arena_printf(s->scratch, "%s:%u: unprotected route: %s", at.file, at.line, text));
 }
 
 bool audit_is_reported(const struct audit *s, struct route_ref restricted, struct route_ref open)

@@ -134,7 +134,7 @@ def test_forward_auth_names_a_container(node, engine):
         engine.cli("kill", "guarded")
         engine.cli("rm", "guarded")
     wait_until(lambda: "docker:guarded" not in node.ctl("show", "backend").stdout, 60, "the removal")
-    assert "open door" not in node.said()
+    assert "unprotected route" not in node.said()
 
 
 @pytest.fixture

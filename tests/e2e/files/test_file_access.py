@@ -109,7 +109,7 @@ class Lab(DoorsLab):
 
     def load_quietly(self, *sites):
         self.load(*sites)
-        assert not re.findall(r"warning: .*(?:open door|files:|403).*", self.run("-c").stderr)
+        assert not re.findall(r"warning: .*(?:unprotected route|files:|403).*", self.run("-c").stderr)
 
 
 @pytest.fixture(scope="module")

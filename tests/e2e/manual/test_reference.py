@@ -39,7 +39,7 @@ def check(sample_files):
     return run
 
 
-def load_errors(check, files, unwanted="has no effect|open door"):
+def load_errors(check, files, unwanted="has no effect|unprotected route"):
     """Returns "" if one of the files loads without an ignored setting or an unprotected route, or else the messages."""
     errors = []
     for text in files:
@@ -110,7 +110,7 @@ def test_the_error_of_each_key_has_its_example_and_that_loads(check, group):
             continue
         # One key alone cannot use its middleware or backend.
         errors = load_errors(check, in_each_mode(entry.example, group),
-                             "has no effect(?!, because no route sends)|open door(?!.*nothing uses it)")
+                             "has no effect(?!, because no route sends)|unprotected route(?!.*nothing uses it)")
         assert not errors, errors
 
 

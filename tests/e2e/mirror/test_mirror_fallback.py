@@ -73,7 +73,7 @@ def test_a_full_table_is_reported(tmp_path):
         bed.open().exchange()
         wait_problem(bed.first, "1 connections are not mirrored: the table is full")
         status = subprocess.run([AEGISCTL, "-s", bed.first.socket, "status"], capture_output=True, text=True).stdout
-        assert "1 mirrored, 0 confirmed by a peer, 1 on sockets" in status
+        assert "1 mirrored, 0 confirmed by a peer, 1 not mirrored" in status
         metrics = bed.run("lb-01", "curl", "-s", "http://127.0.0.1:8081/metrics")
         assert exposed(metrics, "aegislb_mirror_") == documented("aegislb_mirror_")
         assert 'aegislb_mirror_socket_connections{reason="table_full"} 1' in metrics

@@ -50,7 +50,7 @@ def test_one_that_is_gone_is_missed_and_found_again(site):
     balancer = start(site)
     assert ask(site, times=11) == ["200"] * 10 + ["429"]
     redis.kill()
-    balancer.wait_log(r"warning limits: redis 127\.0\.0\.1:6380 is away: ")
+    balancer.wait_log(r"warning limits: redis 127\.0\.0\.1:6380 is unavailable: ")
     assert ask(site, times=11) == ["200"] * 10 + ["429"], "the node counts for itself"
     assert ask(site, "b") == ["200"]
     assert ask(site, path="deny") == ["503"]
@@ -70,7 +70,7 @@ def test_one_that_hangs_costs_one_timeout_and_no_more(site):
     begun = time.monotonic()
     assert ask(site) == ["200"]
     assert time.monotonic() - begun >= seconds - 0.1
-    balancer.wait_log("is away: no answer within redis.timeout")
+    balancer.wait_log("is unavailable: no response within redis.timeout")
     assert ask(site, times=50) == ["200"] * 9 + ["429"] * 41, "the request that timed out has counted"
     redis.send(signal.SIGCONT)
     balancer.wait_log("redis .* is back")
@@ -101,7 +101,7 @@ def test_the_node_counts_while_it_replies_with_errors(site):
     assert ask(site, "b") == ["200"]
     redis.ask("config", "set", "maxmemory", "1")
     assert ask(site, times=11) == ["200"] * 10 + ["429"]
-    balancer.wait_log("is away: .*OOM")
+    balancer.wait_log("is unavailable: .*OOM")
 
 
 @pytest.mark.parametrize("in_limit, in_group", [('on_failure = "allow";', ""), ("", 'on_failure = "allow";')])
@@ -122,7 +122,7 @@ def test_one_that_wants_a_password_gets_it(site):
     redis.ask("acl", "setuser", "lb", "on", ">secret", "~aegislb:*", "+@all")
     redis.ask("config", "set", "requirepass", "secret of all")
     balancer = start(site)
-    balancer.wait_log(r"redis 127\.0\.0\.1:6380 is away: NOAUTH ")
+    balancer.wait_log(r"redis 127\.0\.0\.1:6380 is unavailable: NOAUTH ")
     plain = balancer.conf.read_text()
     secret = site.folder / "redis.secret"
 
@@ -132,7 +132,7 @@ def test_one_that_wants_a_password_gets_it(site):
         assert balancer.ask("reload").strip() == ""
 
     reload('password = "wrong";')
-    balancer.wait_log("is away: WRONGPASS ")
+    balancer.wait_log("is unavailable: WRONGPASS ")
     reload('password = "secret of all";')
     balancer.wait_log("redis .* is back")
     assert ask(site, times=11) == ["200"] * 10 + ["429"]
@@ -145,7 +145,7 @@ def test_one_that_wants_a_password_gets_it(site):
 def test_one_that_does_not_know_passwords_does_not_tell_ours(site):
     Redis(site, 6380, "--rename-command", "AUTH", "")
     balancer = start(site, more=REDIS.format(address="127.0.0.1:6380", timeout="10s").replace("};", 'password = "hush"; };'))
-    balancer.wait_log("is away: ERR unknown command")
+    balancer.wait_log("is unavailable: ERR unknown command")
     assert "hush" not in balancer.log()
 
 
@@ -171,4 +171,4 @@ def test_a_reload_follows(site, change):
     balancer.conf.write_text(plain)
     assert balancer.ask("reload").strip() == ""
     assert ask(site) == ["429"]
-    assert " is away" not in balancer.log()
+    assert " is unavailable" not in balancer.log()

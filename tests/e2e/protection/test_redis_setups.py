@@ -22,7 +22,7 @@ def test_closed_connection_is_no_outage(site):
     time.sleep(0.6)  # a connection that closes sooner does count as an outage
     assert redis.ask("client", "kill", "type", "normal") == "1"
     assert ask(site, path="deny", times=6) == ["200"] * 5 + ["429"]
-    assert "is away" not in balancer.log()
+    assert "is unavailable" not in balancer.log()
 
 
 def test_missing_permission_names_an_acl_that_is_enough(site):
@@ -30,7 +30,7 @@ def test_missing_permission_names_an_acl_that_is_enough(site):
     redis.ask("acl", "setuser", "lb", "on", ">secret", "~aegislb:*", "+eval")
     balancer = start(site, more='redis = { address = "127.0.0.1:6380"; timeout = "10s"; '
                                 'user = "lb"; password = "secret"; };')
-    rules = balancer.wait_log(r"is away: .*needs the ACL ([^)]+)\)")[1].split()
+    rules = balancer.wait_log(r"is unavailable: .*needs the ACL ([^)]+)\)")[1].split()
     assert redis.ask("acl", "setuser", "lb", "resetkeys", "-@all", *rules) == "OK"
     balancer.wait_log("redis .* is back")
     assert ask(site, path="deny", times=11) == ["200"] * 10 + ["429"]
@@ -46,7 +46,7 @@ def test_cluster_is_reported_as_unsupported_once(site):
     wait_until(lambda: "cluster_state:ok" in near.ask("cluster", "info"), 30, "the Redis cluster")
     balancer = start(site)
     assert ask(site, path="deny") == ["503"]
-    balancer.wait_log("is away: Redis Cluster is not supported")
+    balancer.wait_log("is unavailable: Redis Cluster is not supported")
     near.ask("config", "resetstat")
     wait_until(lambda: "errorstat_MOVED" in near.ask("info", "errorstats"), what="the next probe")
     assert "is back" not in balancer.log()

@@ -97,7 +97,7 @@ def test_probe_keeps_no_application_in_a_crash_loop(node, tmp_path, port, unknow
         second = start("second")
         wait_until(lambda: node.count(ENDS) or not second.running(), what="the return")
         assert second.running() and status_of(client) == 200
-        assert node.count("app/a may have gone away right after the readiness request GET /robots.txt") == 1
+        assert node.count("app/a may have stopped right after the readiness request GET /robots.txt") == 1
 
 
 def test_nginx_that_drops_the_probe_delays_no_request(node, tmp_path):

@@ -76,7 +76,7 @@ def test_slow_check_or_bad_request_begins_no_wait(node):
     application = node.application()
     application.is_quick.clear()
     node.start(health=HTTP.replace("20s", "500ms"))
-    node.wait_count("app/a is DOWN: HTTP answer timeout")
+    node.wait_count("app/a is DOWN: HTTP response timeout")
     assert [status_of(send(path)) for path in ("/crash", "/")] == [502, 200]
     assert not node.count(BEGINS) and application.paths.count("/health") <= 2, "only the crash adds a check"
 

@@ -294,7 +294,7 @@ def test_door_is_reported_and_blocks_no_reload(lab, name):
     lab.serve(site)
     lab.start(*routers)
     report, = lab.reports()
-    door = Door(3, report["text"].removeprefix("open door: "))
+    door = Door(3, report["text"].removeprefix("unprotected route: "))
     assert report["kind"] == "open_door" and "container web" in door.text and lab.replay(door).status == 200
     wait_until(lambda: lab.serve(site) == [door], 30, "-c to read the saved containers")
     lab.serve(closed)
@@ -375,5 +375,5 @@ def test_many_containers_stay_within_the_limit(lab):
             "http.middlewares.vpn.ipallowlist.sourcerange": "100.64.0.0/10"})
     lab.settle()
     log = lab.daemon.log.read_text()
-    assert len(set(re.findall(r"open door: .*container (\w+)", log))) == 20 and "reached its limit" not in log
+    assert len(set(re.findall(r"unprotected route: .*container (\w+)", log))) == 20 and "reached its limit" not in log
     assert [report["kind"] for report in lab.reports()].count("guard_overridden") == 20

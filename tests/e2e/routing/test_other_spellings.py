@@ -174,7 +174,7 @@ def test_check_of_a_site_grows_with_its_hosts(lab):
         before = resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime
         hosts = json.dumps([f"h{i}.example.test" for i in range(n)])
         checked = lab.check(f"host = {hosts}; APP" + paths('path = "/admin"; PASSWORD'))
-        assert checked.returncode == 0 and "open door" not in checked.stderr
+        assert checked.returncode == 0 and "unprotected route" not in checked.stderr
         return resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime - before
 
     assert cpu_seconds(2000) < 100 * max(cpu_seconds(100), 0.02)  # it was 2,600 times as much

@@ -21,7 +21,7 @@ def serving_nodes(node, host):
 
 def test_apply_prints_an_open_door_until_it_is_closed(tmp_path):
     flat = web(site("www", PASSWORD), site("www", 'path = "/api";'))
-    door = ":4: open door: GET https://www.example.org/api gets past the login at line 3"
+    door = ":4: unprotected route: GET https://www.example.org/api gets past the login at line 3"
     with Cluster(tmp_path, 2) as cluster:
         nodes = cluster.start(2)
         for options in ("--dry-run", ""):
@@ -31,7 +31,7 @@ def test_apply_prints_an_open_door_until_it_is_closed(tmp_path):
             assert statuses(node, "/ /api") == [401, 200] and "/api" in node.problems()["open_door"]
             assert door in node.output("aegislb -c -f /etc/aegislb.conf 2>&1")
         output = cluster.must_apply(web(site("www", PASSWORD + 'paths = ( { path = "/api"; } );')), files=FILES)
-        assert "open door" not in output
+        assert "unprotected route" not in output
         for node in nodes:
             assert statuses(node, "/ /api") == [401, 401] and "open_door" not in node.problems()
 
@@ -57,13 +57,13 @@ def test_no_node_runs_a_revision_with_a_door_into_paths(tmp_path):
         routes = ( { host = "www.example.org"; servers = ["127.0.0.1:8080"]; } ); } );"""
 
     def await_refusal():
-        wait_until(lambda: "open door" in str(second.problems()), 60, "the problem")
+        wait_until(lambda: "unprotected route" in str(second.problems()), 60, "the problem")
         assert second.mark() != "closed" and cluster.get("www", path="/admin")[0] == 401
 
     with Cluster(tmp_path, 2) as cluster:
         first, second = cluster.start(2)
         status, output = first.apply(web(site("www", keys), site("www", 'path = "/admin/a";')), files=FILES)
-        assert status != 0 and "open door" in output and cluster.mark() == "base"
+        assert status != 0 and "unprotected route" in output and cluster.mark() == "base"
         # This door exists only together with the local file of a node that misses the apply.
         second.stop()
         second.configure("web", local)
@@ -89,7 +89,7 @@ def test_forwarded_requests_meet_the_guards_of_their_entry(tmp_path, nodes):
         paths = ( { path = "/a"; }, { path = "/b"; public = true; } );""")
     with Cluster(tmp_path, 2) as cluster:
         first, second = cluster.start(2)
-        assert "open door" not in cluster.must_apply(web(site("www", keys), limited), files=FILES)
+        assert "unprotected route" not in cluster.must_apply(web(site("www", keys), limited), files=FILES)
         first.application.end()
         for node in (first, second):
             for path in ("/", "/api", "/staff", "/STAFF/x", "/Team", "/hook"):

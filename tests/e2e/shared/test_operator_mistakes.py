@@ -21,7 +21,7 @@ def test_each_lost_guard_is_named_once_even_if_only_the_other_node_has_it(pair):
     text = web(site("wiki", PROTECTED), site("old"), site("safe")).replace('certs"]; };', 'certs"]; ' + mutual)
     pair.must_apply(staff % PROTECTED + text, "--force", files={"users": USERS})
     output = pair.must_apply(staff % PROTECTED + web(site("wiki"), site("safe")), "--force")
-    unused = 'open door: no request meets the login of middleware "staff"'
+    unused = 'unprotected route: no request meets the login of middleware "staff"'
     assert unused in output
     assert [line for line in output.splitlines() if line.startswith("warning") and unused not in line] == [
         "warning: old.example.org is removed", "warning: safe.example.org loses mutual TLS",

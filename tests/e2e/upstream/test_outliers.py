@@ -344,7 +344,7 @@ def test_bound_client_stays_while_no_sibling_works(site, start):
     own, other = bind(start(keys=COOKIE), jar)
     own.fault = other.fault = "errors"
     with traffic(lambda n: ask(jar=jar), 0.5):
-        wait_until(lambda: "no sibling passes a test request: `aegisctl maint app/" in
+        wait_until(lambda: "no other server passes a test request: `aegisctl maint app/" in
                    site.balancer.ask("show problems"), 60, "the problem")
     own.fault = None
     assert ask(jar=jar) == own.name and not other.requests
@@ -402,7 +402,7 @@ def test_bound_client_that_provokes_errors_keeps_its_server(site, start, keys):
     jar = {}
     own, other = bind(start(keys=keys), jar)
     with traffic(lambda n: ask("/page?status=500", jar=jar)):
-        wait_until(lambda: "they are bound to it" in site.balancer.ask("show problems"), 60, "the problem")
+        wait_until(lambda: "their sessions are on it" in site.balancer.ask("show problems"), 60, "the problem")
         time.sleep(3)
     assert ask(jar=jar) == own.name and not other.requests and "ejected" not in site.balancer.log()
 

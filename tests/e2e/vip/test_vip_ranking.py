@@ -234,10 +234,10 @@ def test_an_owner_that_loses_its_way_to_the_router_is_replaced(routed, balancers
     successor = s.town.nodes[wait_until(lambda: (name := s.visit()) != "lb-01" and name, 30, "service")]
     assert_within(time.monotonic() - began, 8, "failover in s")
     await_problem(successor, "node_unfit", "^lb-01: ")
-    assert s.owner.lines("is fitter .*line 4 .visitors can reach")
+    assert s.owner.lines("is preferred for .*, because .* (has no default route|gets no response from its gateway)")
     if balancers == 2:
         assert decided_by(s.owner) == decided_by(successor) == "reachable"
-        assert "visitors can reach" in successor.ask("show cluster")
+        assert "chosen because lb-01 " in successor.ask("show cluster")
     s.since = time.time()
     s.check_stays(successor, 4)
 

@@ -99,7 +99,7 @@ static void on_silence_ended(void *arg)
 	if (found != PRESENCE_HERE && p->_request && has_died(p)) {
 		p->_effect = PORT_PROBE_FATAL;
 		log_notice("health",
-			"%s/%s may have gone away right after the readiness request GET %s, so its "
+			"%s/%s may have stopped right after the readiness request GET %s, so its "
 			"next start is tested without it; if this recurs, check the application's "
 			"log, or add an HTTP check",
 			p->server->backend->conf->name, p->server->name, path);

@@ -91,7 +91,7 @@ static void warn_if_unavailable(struct mirror *m)
 	bool is_unavailable = !m->deps.load->mirror && mirror_is_wanted(m->deps.process->config);
 
 	if (is_unavailable && !m->has_warned)
-		log_warning("mirror", "connections stay on sockets: %s", m->deps.why_no_mirror);
+		log_warning("mirror", "connections are not mirrored: %s", m->deps.why_no_mirror);
 	m->has_warned = is_unavailable;
 }
 

@@ -73,7 +73,7 @@ void mirror_text(const struct mirror *m, struct textbuf *out)
 	for (unsigned i = MIRROR_PENDING; i < MIRROR_OBSTACLES; i++)
 		sockets += blocked_by(m, i);
 	textbuf_fmt(out,
-		"mirroring: %u connections mirrored, %u confirmed by a peer, %u on sockets, %u "
+		"mirroring: %u connections mirrored, %u confirmed by a peer, %u not mirrored, %u "
 		"copies for takeover\n",
 		n.owned, n.confirmed, sockets, n.copies);
 }
@@ -125,10 +125,10 @@ PROBLEM_KIND(mirror_interface, PROBLEM_WARNING,
 	"Check the interface's other tc filters.");
 PROBLEM_KIND(mirror_stall, PROBLEM_WARNING,
 	"Mirrored connections with this client or server have stalled and were reset. New ones "
-	"stay on sockets for 10 minutes.",
+	"are not mirrored for 10 minutes.",
 	"Check the network path to it.");
 PROBLEM_KIND(mirror_fallback, PROBLEM_NOTICE,
-	"Connections [stay on sockets](cluster.md#connections-that-are-not-mirrored) for "
+	"Connections [are not mirrored](cluster.md#connections-that-are-not-mirrored) for "
 	"a lasting reason. A warning for `table_full`, `unavailable` and `filter`.",
 	"Look up the reason there.");
 PROBLEM_KIND(mirror_unavailable, PROBLEM_WARNING,
@@ -239,8 +239,8 @@ static void report_stalls(const struct mirror_table *t, struct problems *list)
 
 	for (const struct mirror_stall *s = stalls; s < stalls + n; s++)
 		problems_add(list, &problem_mirror_stall, addr_format_ip(&s->peer, peer),
-			"%u mirrored connections stalled and were reset, so new ones stay on "
-			"sockets for %d minutes: %s",
+			"%u mirrored connections stalled and were reset, so new ones are not "
+			"mirrored for %d minutes: %s",
 			s->count, MIRROR_STALL_MS / 60000, s->cause);
 }
 

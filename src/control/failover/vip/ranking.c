@@ -7,17 +7,15 @@
 
 #include <stdio.h>
 
-static const struct {
-	const char *name; /* in JSON */
-	const char *text;
-} lines[] = {
-	[ELECT_LINE_OPEN] = {"reachable", "visitors can reach the node"},
-	[ELECT_LINE_CURRENT] = {"current", "it runs the newest revision"},
-	[ELECT_LINE_SERVING] = {"serving", "it can serve"},
-	[ELECT_LINE_ROUTED] = {"reachable", "visitors can reach the node"},
-	[ELECT_LINE_STEADY] = {"serving", "it can serve"},
-	[ELECT_LINE_COMPLETE] = {"complete", "it is complete"},
-	[ELECT_LINE_PREFERENCE] = {"preference", "preference"},
+/* The names in JSON. */
+static const char *const line_names[] = {
+	[ELECT_LINE_OPEN] = "reachable",
+	[ELECT_LINE_CURRENT] = "current",
+	[ELECT_LINE_SERVING] = "serving",
+	[ELECT_LINE_ROUTED] = "reachable",
+	[ELECT_LINE_STEADY] = "serving",
+	[ELECT_LINE_COMPLETE] = "complete",
+	[ELECT_LINE_PREFERENCE] = "preference",
 };
 
 /* A cause comes before its effects. A defect without advice has a problem of its own. */
@@ -51,7 +49,7 @@ static const struct defect *first_defect(unsigned checks)
 
 const char *vip_line_name(enum elect_line line)
 {
-	return lines[line].name;
+	return line_names[line];
 }
 
 void vip_describe_rank(
@@ -63,11 +61,10 @@ void vip_describe_rank(
 	if (c->line == ELECT_LINE_NONE)
 		ret[0] = '\0';
 	else if (loser)
-		snprintf(ret, VIP_RANK_TEXT_SIZE, "line %d (%s): %.64s %s", (int)c->line,
-			lines[c->line].text, loser->name, first_defect(c->checks)->text);
+		snprintf(ret, VIP_RANK_TEXT_SIZE, "%.64s %s", loser->name,
+			first_defect(c->checks)->text);
 	else
-		snprintf(ret, VIP_RANK_TEXT_SIZE, "line %d (%s): no other balancer is fitter",
-			(int)c->line, lines[c->line].text);
+		snprintf(ret, VIP_RANK_TEXT_SIZE, "no other balancer is healthier");
 }
 
 void vip_log_rank(const struct vip *v, const struct vip_slot *s, uint64_t to)
@@ -84,9 +81,9 @@ void vip_log_rank(const struct vip *v, const struct vip_slot *s, uint64_t to)
 	if (c.loser != self)
 		return;
 	vip_describe_rank(v, &c, why);
-	log_notice("vip", "%s is fitter for %s by %s", m ? m->name : "the other balancer", s->text,
-		why);
-	event_log_add(v->deps.event_log, "vip: %s is fitter for %s by %s",
+	log_notice("vip", "%s is preferred for %s, because %s", m ? m->name : "the other balancer",
+		s->text, why);
+	event_log_add(v->deps.event_log, "vip: %s is preferred for %s, because %s",
 		m ? m->name : "the other balancer", s->text, why);
 }
 
@@ -115,7 +112,7 @@ void vip_ranking_report(const struct vip *v, struct problems *list)
 
 		if (d && d->advice)
 			problems_add(list, &problem_node_unfit, m->name,
-				"%s, so it leaves the VIPs to a fitter balancer: %s", d->text,
+				"%s, so it leaves the VIPs to a healthier balancer: %s", d->text,
 				d->advice);
 	}
 }

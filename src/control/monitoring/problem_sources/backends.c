@@ -151,7 +151,7 @@ PROBLEM_KIND(server_down, PROBLEM_WARNING, "A server is down.",
 PROBLEM_KIND(server_ejected, PROBLEM_WARNING,
 	"A server is [ejected](backends.md#outlier-detection), or has not fully returned. This "
 	"replaces its `server_errors` and `server_slow`. A notice for slowness, in the first "
-	"minute after a silence, and after a minute of trial without a failure.",
+	"minute after a hang, and after a minute of trial without a failure.",
 	"Check the service's log and load. It returns automatically.", .joint = " is ");
 PROBLEM_KIND(server_hung, PROBLEM_CRITICAL,
 	"A server responds to no request, and cannot be ejected.",

@@ -44,8 +44,8 @@ static void list_overrides(const struct config *c, struct problems *list)
 		if (d->kind != FINDING_OVERRIDE || json_object_get(seen, d->host))
 			continue;
 		json_object_set_new(seen, d->host, json_null());
-		problems_add(list, &problem_guard_overridden, d->host, "open door at %s: %s",
-			d->place, d->text);
+		problems_add(list, &problem_guard_overridden, d->host,
+			"unprotected route at %s: %s", d->place, d->text);
 	}
 	json_decref(seen);
 }
@@ -61,9 +61,9 @@ void problems_of_unprotected_routes(const struct config *c, struct problems *lis
 
 		p.affects = d->host;
 		if (d->kind == FINDING_UNPROTECTED && ++n <= LISTED_MAX)
-			problems_add(list, &p, d->place, "open door: %s", d->text);
+			problems_add(list, &p, d->place, "unprotected route: %s", d->text);
 	}
 	if (n > LISTED_MAX)
 		problems_add(list, &problem_open_door, c->file,
-			"%zu more open doors: `aegislb -c` lists them", n - LISTED_MAX);
+			"%zu more unprotected routes: `aegislb -c` lists them", n - LISTED_MAX);
 }

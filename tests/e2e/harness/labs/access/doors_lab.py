@@ -48,7 +48,8 @@ def paths(*texts):
 
 
 def doors_in(output, mark):
-    found = re.findall(rf"(?m)^aegislb: {mark}\S+:(\d+): open door: (.*)", output)
+    # The compatibility tests also run 0.7.0, which says "open door".
+    found = re.findall(rf"(?m)^aegislb: {mark}\S+:(\d+): (?:unprotected route|open door): (.*)", output)
     return [Door(int(line), text) for line, text in found]
 
 

@@ -145,26 +145,26 @@ static const struct row rows[] = {
 		"HTTP status 204"},
 	{"http: other status", HEALTH_HTTP, serve_error, CHECK_L7STATUS, "HTTP status 503"},
 	{"http: a server that says nothing", HEALTH_HTTP, serve_silence, CHECK_L7TIMEOUT,
-		"HTTP answer timeout"},
+		"HTTP response timeout"},
 	{"http: one byte after the other, for longer than the timeout", HEALTH_HTTP, serve_trickle,
-		CHECK_L7TIMEOUT, "HTTP answer timeout"},
+		CHECK_L7TIMEOUT, "HTTP response timeout"},
 	{"http: half an answer", HEALTH_HTTP, serve_half, CHECK_L7MALFORMED,
-		"malformed HTTP answer: closed before the end of the headers"},
+		"malformed HTTP response: closed before the end of the headers"},
 	{"http: no answer", HEALTH_HTTP, serve_close, CHECK_L7MALFORMED,
-		"malformed HTTP answer: closed without a response"},
+		"malformed HTTP response: closed without a response"},
 	{"http: not HTTP", HEALTH_HTTP, serve_garbage, CHECK_L7MALFORMED,
-		"malformed HTTP answer: not an HTTP/1 status line"},
+		"malformed HTTP response: not an HTTP/1 status line"},
 	{"http: a head without an end, in many fields", HEALTH_HTTP, serve_endless, CHECK_L7ENDLESS,
-		"endless HTTP answer: too many headers"},
+		"endless HTTP response: too many headers"},
 	{"http: a head without an end, in one line", HEALTH_HTTP, serve_endless_line,
-		CHECK_L7ENDLESS, "endless HTTP answer: headers exceed 16384 bytes"},
+		CHECK_L7ENDLESS, "endless HTTP response: headers exceed 16384 bytes"},
 	{"http: a server that resets", HEALTH_HTTP, serve_reset, CHECK_L7RESET, "connection reset"},
 	{"https: expected status", HEALTH_HTTPS, serve_https_ok, CHECK_L7OK, "HTTP status 200"},
 	{"https: other status", HEALTH_HTTPS, serve_https_error, CHECK_L7STATUS, "HTTP status 503"},
 	{"https: silent after the handshake", HEALTH_HTTPS, serve_tls_silence, CHECK_L7TIMEOUT,
-		"HTTP answer timeout"},
+		"HTTP response timeout"},
 	{"https: no answer", HEALTH_HTTPS, serve_https_nothing, CHECK_L7MALFORMED,
-		"malformed HTTP answer: closed without a response"},
+		"malformed HTTP response: closed without a response"},
 };
 
 static void test_rows(void)
@@ -245,7 +245,7 @@ static void test_cancel(void)
 	verdict("a cancelled check gives no result", o.results == 0, "there was one");
 	probe_start(p, &plan, probe_server_addr(s), UINT64_MAX);
 	run_loop(CASE_MS);
-	expect("it can be started again", &o, CHECK_L7TIMEOUT, "HTTP answer timeout");
+	expect("it can be started again", &o, CHECK_L7TIMEOUT, "HTTP response timeout");
 	probe_free(p);
 	probe_plan_close(&plan);
 	probe_server_stop(s);

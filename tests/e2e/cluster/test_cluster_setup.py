@@ -163,7 +163,7 @@ def holds(machines, name):
 def test_the_manuals_commands_make_a_failover_pair_with_a_shared_certificate(pair, tmp_path, request):
     ca = Pebble(pair.network.machines["client"], "10.10.10.50", tmp_path / "pebble", default_ip=VIP)
     request.addfinalizer(ca.end)
-    site = re.search(r"```conf\n(.*?)```", (TOP / "doc/cluster.md").read_text(), re.S)[1]
+    site = re.search(r"```conf\n(.*?)```", (TOP / "doc/pair.md").read_text(), re.S)[1]
     site = site.replace("agree_tos = true;", f'agree_tos = true; directory = "{ca.directory}"; ca = "/run/ca.pem";')
     for name in ("lb-01", "lb-02"):
         pair.output(name, "cat >/run/ca.pem", open(ca.ca_file).read())

@@ -92,11 +92,11 @@ def fetch(deployment, url, address, *options):
     return subprocess.run(command, capture_output=True, text=True).stdout
 
 
-def test_one_https_site_takes_four_lines_and_two_commands(started):
+def test_one_https_site_takes_five_lines_and_two_commands(started):
     host = "one.example.org"
     with started.fresh_machines("lb-22") as (machine,):
         started.ca.dns.set_address(host, machine.address)
-        assert len(prepare(started, machine, "README.md", host).splitlines()) <= 4
+        assert len(prepare(started, machine, "README.md", host).splitlines()) <= 5
 
         machine.run("cp /root/site.conf /etc/aegislb.conf")
         machine.run("systemctl restart aegislb")
@@ -110,7 +110,7 @@ def test_a_failover_pair_takes_three_commands_per_machine_and_one_apply(started)
     started.ca.dns.set_address(host, PAIR_VIP)
     with started.fresh_machines("lb-23", "lb-24") as pair:
         for machine in pair:
-            prepare(started, machine, "doc/cluster.md", host)
+            prepare(started, machine, "doc/pair.md", host)
 
         tokens = join_tokens(pair[0].run(f"aegisctl cluster init --vip {PAIR_VIP}/24"))
         pair[1].run(f"aegisctl cluster join {tokens['both']}")

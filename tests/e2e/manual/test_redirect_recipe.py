@@ -1,4 +1,4 @@
-"""The manual's recipes for rewriting redirects give the same results as nginx's proxy_redirect."""
+"""The manual's recipes for rewriting redirects match nginx's proxy_redirect, and add a prefix exactly once."""
 
 import contextlib
 import http.client
@@ -14,6 +14,9 @@ http { access_log off; client_body_temp_path t; proxy_temp_path t; fastcgi_temp_
     scgi_temp_path t;
     server { listen 127.0.0.1:8080; root .;
         location /go { absolute_redirect off; return 302 $arg_to; }
+        location /aware { absolute_redirect off; add_header Set-Cookie "a=1; Path=$http_x_forwarded_prefix$arg_to";
+                          return 302 $arg_origin$http_x_forwarded_prefix$arg_to; }
+        location /cookie { add_header Set-Cookie "$arg_name=1; path=$arg_path; Secure"; return 204; }
         location /login { add_header Set-Cookie "a=1; Path=/"; add_header Set-Cookie "b=2; Path=/x; Secure";
                           add_header Set-Cookie "c=3"; return 204; } }
     server { listen 81; proxy_set_header Host $host;
@@ -39,7 +42,7 @@ def recipe(page, heading):
     return re.search(rf"(?s)## {heading}\n.*?```conf\n(.*?)```", (MANUAL / page).read_text())[1]
 
 
-def test_the_recipes_match_nginx(site):
+def serve_the_recipes(site):
     headers = recipe("routing.md", "Rewriting redirects")
     prefixed = recipe("routing.md", "Redirects under a prefix")
     folder = site.folder / "nginx"
@@ -52,6 +55,9 @@ def test_the_recipes_match_nginx(site):
             {{ host = "unedited.test"; backend = "app"; }},
             {{ backend = "app"; {headers} paths = ( {prefixed} ); }} ); }} );""")
 
+
+def test_the_recipes_match_nginx(site):
+    serve_the_recipes(site)
     assert get("/docs", host="unedited.test")[1] == "http://unedited.test/docs/"
     assert get("/go?to=http://unedited.test:8080/a", host="unedited.test")[1] == "http://unedited.test:8080/a"
     for prefix in "", "/wiki":
@@ -63,3 +69,26 @@ def test_the_recipes_match_nginx(site):
     # nginx's location has only /wiki/. The route also has /wiki, where browsers do not send a cookie with Path=/wiki/.
     assert get("/wiki/login")[2] == get("/wiki/login", 81)[2].replace("/wiki/,", "/wiki,")
     assert get("/wiki/login")[2] == "a=1; Path=/wiki, b=2; Path=/wiki/x; Secure, c=3"
+
+
+def test_an_application_that_uses_the_prefix_does_not_get_it_twice(site):
+    serve_the_recipes(site)
+    for origin in "", "http://127.0.0.1:8080", "http://example.org", "https://example.org":
+        for to in "/", "/login", "/wiki/page":
+            _, location, cookie = get(f"/wiki/aware?origin={origin}&to={to}")
+            assert (location, cookie) == (f"https://example.org/wiki{to}", f"a=1; Path=/wiki{to}")
+        assert get(f"/wiki/aware?origin={origin}")[1:] == ("https://example.org/wiki/", "a=1; Path=/wiki")
+    assert get("/wiki/go?to=/wiki?a=1")[1] == "https://example.org/wiki/?a=1"
+    assert get("/wiki/cookie?name=a&path=/wiki")[2] == "a=1; path=/wiki; Secure"
+
+
+def test_an_application_that_ignores_the_prefix_gets_it(site):
+    serve_the_recipes(site)
+    for origin in "", "http://127.0.0.1:8080", "http://example.org", "https://example.org":
+        for to in "/", "/login", "/wikipedia", "/wiki-help":
+            assert get(f"/wiki/go?to={origin}{to}")[1] == f"https://example.org/wiki{to}"
+    for elsewhere in "https://example.org.test/", "https://sso.example.org/", "page":
+        assert get(f"/wiki/go?to={elsewhere}")[1] == elsewhere
+    assert get("/wiki/cookie?name=a&path=/wikipedia")[2] == "a=1; path=/wiki/wikipedia; Secure"
+    # Browsers reject such a cookie with any other path.
+    assert get("/wiki/cookie?name=__Host-a&path=/")[2] == "__Host-a=1; path=/; Secure"

@@ -34,7 +34,7 @@ def test_manual_renders_and_can_be_searched(tmp_path):
         browser.open((site / "internals/membership.html").as_uri())
         assert browser.texts("nav [aria-current]") == ["Membership and identities"]
         browser.type("header input", "rotating the keys\n")
-        browser.wait("#results a", "Cluster and failover › Rotating the keys")
+        browser.wait("#results a", "Nodes and keys › Rotating the keys")
         browser.click("#results a")
         browser.wait("h2:target", "Rotating the keys")
         assert browser.errors() == []

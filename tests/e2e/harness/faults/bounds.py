@@ -32,7 +32,7 @@ def last_connections(begin, end):
     return Bound("last connections before a handover", 0, covers)
 
 
-# Balancers: "Failover" in doc/cluster.md
+# Balancers: "Failover time" in doc/failover.md
 HANDOVER = Bound("handover", 0, lambda result: False, moves_vips=True)
 CRASH = Bound("crash of a balancer", 0.1, moves_vips=True)
 POWER = Bound("lost balancer", 0.6, moves_vips=True)

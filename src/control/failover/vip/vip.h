@@ -1,4 +1,4 @@
-/* This node's virtual IPs (doc/cluster.md). lib/elect chooses each owner, and lib/vipaddr
+/* This node's virtual IPs (doc/failover.md). lib/elect chooses each owner, and lib/vipaddr
  * configures and announces the address.
  *
  * The kernel holds a VIP on a short lease, which is renewed only while this node owns it and its

@@ -50,13 +50,15 @@ def host(tmp_path):
         yield Host(machines, ca)
 
 
-def test_the_readme_gives_an_https_site_in_four_lines_and_two_commands(host):
+def test_the_readme_gives_an_https_site_in_five_lines_and_two_commands(host):
     text = re.search(r"(?ms)^```conf\n(.*?)^```", (TOP / "README.md").read_text())[1]
-    assert len(text.splitlines()) <= 4 and max(map(len, text.splitlines())) <= 90
+    assert len(text.splitlines()) <= 5 and max(map(len, text.splitlines())) <= 90
     host.save(text)
     host.run("systemctl restart aegislb")
     host.assert_serves()
     assert "<title>aegislb" in host.run("curl -sS --noproxy '*' http://127.0.0.1:8081/")
+    log = re.search(r'(?m)^log = { access = "(.*)"', PACKAGED)[1]
+    wait_until(lambda: "host=example.org" in host.run(f"cat {log}"), 10, "the request in the package's access log")
 
 
 def test_the_commented_site_of_the_packaged_file_needs_only_a_reload(host):

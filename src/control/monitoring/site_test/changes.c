@@ -21,7 +21,10 @@ enum {
 #define SET(name, value)                                                                           \
 	"headers = { request_set = ( { name = \"" name "\"; value = \"" value "\"; } ); }"
 #define PUBLIC_URL "set the application's public URL to <url>"
-#define TRUST_SCHEME "make the application trust X-Forwarded-Proto from this node"
+/* An application that has an https:// URL but takes requests for plain HTTP redirects in a loop, so it needs both. */
+#define KNOW_SCHEME                                                                                \
+	"make the application trust X-Forwarded-Proto from this node (PHP behind nginx: "          \
+	"fastcgi_param HTTPS on), and then " PUBLIC_URL
 #define ALLOW_HOST "add <host> to the application's allowed hosts or virtual hosts"
 #define ALLOW_ORIGIN "add <origin> to the application's allowed origins, or " PUBLIC_URL
 #define TRUST_PROXY "add this node's address to the application's trusted proxies"
@@ -151,15 +154,14 @@ static const struct change fallbacks[] = {
 			.fix = ALLOW_HOST ", or set rewrite.host to a name that it has"},
 	[SYMPTOM_LOOP] = {.cause = "the application does not recognize its own address; usually it "
 				   "takes the request for plain HTTP",
-		.fix = TRUST_SCHEME
-		" and " PUBLIC_URL
+		.fix = KNOW_SCHEME
 		"; or turn off its own redirect, or use its https:// port in servers"},
 	[SYMPTOM_INTERNAL] = {.cause = "the application refers to its own port or address, which "
 				       "visitors cannot reach",
 		.fix = PUBLIC_URL},
 	[SYMPTOM_INSECURE] = {.cause = "the application believes that it is served over plain "
 				       "HTTP; browsers block such mixed content, and logins fail",
-		.fix = TRUST_SCHEME ", or " PUBLIC_URL},
+		.fix = KNOW_SCHEME},
 	[SYMPTOM_OUTSIDE] = {.cause = "the application does not know that it is below <prefix>, so "
 				      "its URLs miss this route",
 		.fix = "set the application's base path to <prefix> (public URL: <url>), and "
@@ -191,9 +193,8 @@ const struct change *change_fallback(const struct change_subject *s)
 		", or use relative redirects (nginx: absolute_redirect off)" REWRITE_LOCATION};
 	static const struct change to_http = {
 		.cause = "the application believes that it is served over plain HTTP",
-		.fix = PUBLIC_URL
-		", or " TRUST_SCHEME
-		", or use relative redirects (nginx: absolute_redirect off)" REWRITE_LOCATION};
+		.fix = KNOW_SCHEME
+		"; or use relative redirects (nginx: absolute_redirect off)" REWRITE_LOCATION};
 	static const struct change with_prefix = {.cause = "the application has no such page; it "
 							   "gets the path with the prefix <prefix>",
 		.fix = "if it does not expect that prefix, set rewrite = { strip_prefix = "

@@ -33,6 +33,7 @@ def sample_files(folder):
         r"\.(pem|crt|cer|key)$": (folder / "site.crt").read_text() + (folder / "site.key").read_text(),
         r"\.url$": "http://127.0.0.1:9000/hook\n",
         r"\.token$": "123456:token\n",
+        r"networks\.conf$": '"192.0.2.0/24",\n',
         r"users|htpasswd": "user:" + output_of("openssl", "passwd", "-6", "secret"),
         r"": "# placeholder\n",
     }

@@ -2,6 +2,7 @@
 
 A mock server stands in for every application, so these tests check aegislb against the needs that the application
 documents. The files run in a network namespace that has their addresses, with certificates from the internal CA.
+test_installed_recipes.py has the recipes that need other programs or several machines.
 """
 
 import contextlib
@@ -26,10 +27,11 @@ from harness.reference import TOP
 from harness.wire import read_exactly
 
 SECTIONS = re.findall(r"(?ms)^##+ ([^\n]+)\n(.*?)(?=^##|\Z)", (TOP / "doc/recipes.md").read_text())
-RECIPES = {heading: block for heading, text in SECTIONS for block in examples.BLOCK.findall(text)}
+FILES = [(heading, block) for heading, text in SECTIONS for block in examples.BLOCK.findall(text)]
+RECIPES = dict(FILES)
 LAN, INTERNET = "192.168.1.50", "203.0.113.7"
 MB = 1 << 20
-USER = 'user  = "aegislb";'
+USER = re.compile(r'^user += "aegislb";')
 
 # For each application: its port, the path of its WebSocket, and requests that must arrive unchanged.
 APPLICATIONS = {
@@ -91,7 +93,7 @@ class Recipe(Site):
         self.others = [ThreadedServer((address, int(port)), Database if port == "5432" else JsonHandler, held=self.held)
                        for address, port in servers]
         (folder / "users").write_text("alice:" + examples.output_of("openssl", "passwd", "-6", "secret"))
-        text = text.replace("/etc/aegislb", str(folder)).replace(USER, "")
+        text = USER.sub("", text.replace("/etc/aegislb", str(folder)))
         self.balancer = Daemon(self, text=text, prefix=prefix)
         wait_until(lambda: set(re.findall(r"ACME: (\w+)", self.balancer.ask("show certs"))) == {"valid"}, 30,
                    "the certificates")
@@ -162,11 +164,11 @@ def clock(tmp_path):
 def test_each_recipe_is_a_complete_file_without_warnings(tmp_path_factory):
     folder = tmp_path_factory.mktemp("r")
     samples = examples.sample_files(folder)
-    assert len(RECIPES) == sum(len(examples.BLOCK.findall(text)) for _, text in SECTIONS) > len(APPLICATIONS)
-    for heading, text in RECIPES.items():
+    assert len(FILES) > len(APPLICATIONS)
+    for heading, text in FILES:
         # In a user namespace, the default folders are not writable and aegislb cannot switch users.
-        assert text.startswith(USER), heading
-        text = text.replace(USER, 'state_dir = "/var/lib/aegislb"; status = { socket = "/run/aegislb.sock"; };')
+        text, count = USER.subn('state_dir = "/var/lib/aegislb"; status = { socket = "/run/aegislb.sock"; };', text)
+        assert count == 1, heading
         result = examples.run(AEGISLB, examples.install(text, folder, samples), "-c")
         assert (result.returncode, result.stderr) == (0, ""), heading
 

@@ -3,7 +3,7 @@ AC_INIT([aegislb], [0.8.0], [], [aegislb])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_SRCDIR([src/main.c])
 AC_CONFIG_HEADERS([config-build.h])
-AC_DEFINE([RELEASE_DATE], ["2027/01/08"], [When this version was released])
+AC_DEFINE([RELEASE_DATE], ["2027/01/09"], [When this version was released])
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects tar-ustar no-dist-gzip dist-xz -Wall -Wno-portability])
 AM_SILENT_RULES([yes])
 

@@ -1,6 +1,5 @@
 """What goes wrong with nodes and cables, and what clients see of it: the address moves in time, has one owner, and comes
-back from nobody who should not have it. Times hold for the `fast` profile (25 ms beats, dead after 300 ms). Which test
-is of which of the cluster's twenty faults stands in tests/bench/RESULTS.md."""
+back from nobody who should not have it. Times hold for the `fast` profile (25 ms beats, dead after 300 ms)."""
 
 import random
 import signal
@@ -151,7 +150,7 @@ def test_a_stop_under_load_refuses_nobody(towns):
         time.sleep(0.3)
         gap, seen = knocking.longest_ms(after=at), knocking.end()
         assert (seen["refused"], seen["failed"]) == (0, 0), seen
-        # The one whose handshake is under way as the client's machine learns of the new owner: see doc/cluster.md.
+        # The one whose handshake is under way as the client's machine learns of the new owner.
         assert seen["timed_out"] == 0 and seen["closed"] <= UNDER_WAY, seen
         assert_within(gap, LATE_MS, "longest outage in ms")
         owner.start()

@@ -29,7 +29,7 @@ KNOCK = os.environ.get("KNOCK", "knock")
 LATE_MS = 2000 * lab.SLOW
 # How long the long tests of loss and of a capture take; the faults as the goals have them are those of an hour.
 LONG_S = float(os.environ.get("AEGISLB_LONG_S", "300"))
-# Connections whose handshake is under way as the client's machine learns of the new owner, see doc/cluster.md: of one move,
+# Connections whose handshake is under way as the client's machine learns of the new owner: of one move,
 # at most, from a client that comes every millisecond and is not let run for some of them.
 UNDER_WAY = 10
 VIP, VIP6 = "10.10.10.100", "2001:db8:10::64"

@@ -1,4 +1,4 @@
-/* The control side of connection mirroring (doc/cluster.md#connection-mirroring). It keeps the packet
+/* The control side of connection mirroring (doc/mirroring.md). It keeps the packet
  * path attached, and connects lib/mirror/replica.h to the cluster, the workers and the VIPs.
  * Without a table, it only reports why connections stay on sockets. */
 #ifndef CONTROL_FAILOVER_MIRROR_MIRROR_H

@@ -115,7 +115,7 @@ PROBLEM_KIND(mirror_peer, PROBLEM_WARNING,
 	"Another balancer cannot store or carry mirrored connections.", "See its `show problems`.");
 PROBLEM_KIND(mirror_unmovable, PROBLEM_NOTICE,
 	"Connections [cannot be "
-	"confirmed](cluster.md#connections-that-are-not-mirrored) because only this "
+	"confirmed](mirroring.md#connections-that-are-not-mirrored) because only this "
 	"node reaches their peer.",
 	"Make the peer reachable from all balancers.");
 PROBLEM_KIND(mirror_vip_refused, PROBLEM_WARNING, "A server cannot be reached from the VIP.",
@@ -128,11 +128,11 @@ PROBLEM_KIND(mirror_stall, PROBLEM_WARNING,
 	"are not mirrored for 10 minutes.",
 	"Check the network path to it.");
 PROBLEM_KIND(mirror_fallback, PROBLEM_NOTICE,
-	"Connections [are not mirrored](cluster.md#connections-that-are-not-mirrored) for "
+	"Connections [are not mirrored](mirroring.md#connections-that-are-not-mirrored) for "
 	"a lasting reason. A warning for `table_full`, `unavailable` and `filter`.",
 	"Look up the reason there.");
 PROBLEM_KIND(mirror_unavailable, PROBLEM_WARNING,
-	"The packet path for [mirroring](cluster.md#connection-mirroring) is not loaded.",
+	"The packet path for [mirroring](mirroring.md) is not loaded.",
 	"Remove the reported cause, and restart.");
 PROBLEM_KIND(mirror_capacity, PROBLEM_WARNING, "`limits.mirrored_connections` has changed.",
 	"Restart aegislb.");

@@ -126,7 +126,7 @@ void vip_neighbors_heard(struct vip *v, const struct vipaddr_event *e, struct mo
 
 PROBLEM_KIND(cluster_port_blocked, PROBLEM_CRITICAL,
 	"The other balancer runs on the VIP's network, but "
-	"[cluster traffic does not pass](cluster.md#two-balancers).",
+	"[cluster traffic does not pass](pair.md#the-risk-of-having-only-two).",
 	"Allow the cluster port for UDP and TCP.");
 
 /* Returns a member that has been running on the VIP's network for a while, although it counts as down. */

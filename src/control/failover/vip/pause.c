@@ -101,7 +101,7 @@ void vip_pause_on_member(struct vip *v, struct mono now)
 
 PROBLEM_KIND(owner_paused, PROBLEM_NOTICE,
 	"This node lost a VIP in the last 24 hours, because it was "
-	"[paused](cluster.md#backups-and-paused-machines).",
+	"[paused](failover.md#backups-and-paused-machines).",
 	"Set `mirror = true`, or `profile = \"slow\"`.");
 
 void vip_pause_report(const struct vip *v, struct problems *list)

@@ -22,12 +22,12 @@ static const char *split_from(const struct vip *v, size_t i, const struct elect_
 
 PROBLEM_KIND(vip_mismatch, PROBLEM_WARNING,
 	"Another balancer lacks one of this node's VIPs, or a "
-	"[group](cluster.md#adding-and-changing-vips) is split between nodes.",
+	"[group](failover.md#adding-and-changing-vips) is split between nodes.",
 	"Give all balancers the same `cluster.vips`.", .alert_after_s = 120);
 PROBLEM_KIND(track_failed, PROBLEM_WARNING, "A tracked command fails.",
 	"Fix the service that it checks.", .affects = "*");
 PROBLEM_KIND(notify_failed, PROBLEM_CRITICAL,
-	"The [notify program](cluster.md#the-notify-program) keeps failing for a VIP that this "
+	"The [notify program](failover.md#the-notify-program) keeps failing for a VIP that this "
 	"node has taken.",
 	"Fix the program.", .affects = "*");
 

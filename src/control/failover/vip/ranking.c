@@ -100,7 +100,7 @@ const char *vip_unreachable_reason(const struct vip *v, size_t slot, const char 
 
 PROBLEM_KIND(node_unfit, PROBLEM_WARNING,
 	"Visitors cannot reach a balancer, or it keeps stalling, so it "
-	"[leaves the VIPs to another](cluster.md#choosing-the-owner).",
+	"[leaves the VIPs to another](failover.md#choosing-the-owner).",
 	"Follow the advice in the text.");
 
 void vip_ranking_report(const struct vip *v, struct problems *list)

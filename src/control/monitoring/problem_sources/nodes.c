@@ -13,7 +13,8 @@
 #include <jansson.h>
 
 PROBLEM_KIND(nodes_unavailable, PROBLEM_CRITICAL,
-	"None of a site's [`nodes`](cluster.md#an-application-on-one-machine) can get its requests "
+	"None of a site's [`nodes`](cluster-routing.md#an-application-on-one-machine) can get its "
+	"requests "
 	"from this node.",
 	"Remove the cause that the text gives for each node, or move the application.");
 PROBLEM_KIND(nodes_unknown, PROBLEM_WARNING, "A site's `nodes` has a name that no member has.",

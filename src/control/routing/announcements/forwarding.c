@@ -399,11 +399,12 @@ PROBLEM_KIND(sticky_not_forwarded, PROBLEM_NOTICE,
 	"Turn on `cluster.forward` on both.");
 PROBLEM_KIND(forward_keys_differ, PROBLEM_WARNING,
 	"A member has other `cluster.tls_keys`, so no request is "
-	"[forwarded](cluster.md#forwarding-between-nodes) between the two nodes.",
+	"[forwarded](cluster-routing.md#forwarding-between-nodes) between the two nodes.",
 	"Give both the same keys.", .alert_after_s = 120);
 PROBLEM_KIND(route_not_forwarded, PROBLEM_WARNING,
 	"A member's route for a part of this node's host has "
-	"[`forward = false`](cluster.md#keeping-a-site-on-its-node), so its requests get 503 here.",
+	"[`forward = false`](cluster-routing.md#keeping-a-site-on-its-node), so its requests get "
+	"503 here.",
 	"Give the route a host of its own, or remove the key, which opens it to all clients of "
 	"this node.");
 

@@ -56,7 +56,7 @@ bench-distance: all tests/bench/line
 bench-page-load: all tests/bench/line
 	$(PYTHON3) -B $(srcdir)/tests/bench/page_load.py --aegislb '$(abs_builddir)/aegislb' \
 		--programs '$(abs_builddir)/tests/bench' $(BENCH)
-# Downloads through two tiers, mirrored and on sockets
+# Downloads through two tiers, mirrored and not mirrored
 bench-mirror-speed: all tests/bench/line
 	$(PYTHON3) -B $(srcdir)/tests/bench/mirror_speed.py --aegislb '$(abs_builddir)/aegislb' \
 		--programs '$(abs_builddir)/tests/bench' $(BENCH)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Measures downloads through two tiers, mirrored and on sockets. README explains the rows."""
+"""Measures downloads through two tiers, mirrored and not mirrored. README explains the rows."""
 
 import argparse
 import contextlib

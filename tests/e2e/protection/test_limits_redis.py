@@ -57,7 +57,7 @@ def test_one_that_is_gone_is_missed_and_found_again(site):
     Redis(site)
     balancer.wait_log(r"notice limits: redis 127\.0\.0\.1:6380 is back")
     assert ask(site, times=11) == ["200"] * 10 + ["429"]
-    assert len(re.findall("redis .* is (?:away|back)", balancer.log())) == 2
+    assert len(re.findall("redis .* is (?:unavailable|back)", balancer.log())) == 2
 
 
 def test_one_that_hangs_costs_one_timeout_and_no_more(site):

@@ -237,7 +237,7 @@ def test_an_owner_that_loses_its_way_to_the_router_is_replaced(routed, balancers
     assert s.owner.lines("is preferred for .*, because .* (has no default route|gets no response from its gateway)")
     if balancers == 2:
         assert decided_by(s.owner) == decided_by(successor) == "reachable"
-        assert "chosen because lb-01 " in successor.ask("show cluster")
+        assert "ranking: lb-01 " in successor.ask("show cluster")
     s.since = time.time()
     s.check_stays(successor, 4)
 

@@ -457,7 +457,7 @@ static void write_vip(const struct vip_status *v, struct textbuf *out)
 		v->pinned ? ", moved there by an operator" : "",
 		v->moving ? ", being handed over" : "");
 	if (v->decided_by)
-		textbuf_fmt(out, "  chosen because %s\n", v->rank);
+		textbuf_fmt(out, "  ranking: %s\n", v->rank);
 }
 
 static void write_vips(const struct subsystems *deps, struct textbuf *out)

@@ -233,8 +233,9 @@ def test_a_list_is_refreshed_and_survives_bad_downloads(boot):
     claim = {"CF-Connecting-IP": "203.0.113.7"}
     assert node.get(headers=claim)[1] == VISITOR
 
-    assert refresh(f"192.0.2.0/24\n{VISITOR}/32")
-    for download in ("192.0.2.0/24", "::1/128", 503), ("<html>", "<html>"), ("", ""), ("192.0.2.300/24",):
+    assert refresh(f"# A comment\r\n2001:DB8::/32\r\n{VISITOR}  # a single address\r\n")
+    assert node.get(headers=claim)[1] == "203.0.113.7"
+    for download in ("192.0.2.0/24", "::1/128", 503), ("<html>", "::1/128"), ("", ""), ("192.0.2.300/24",):
         assert not refresh(*download)
         node.output("aegisctl reload")
         assert node.get(headers=claim)[1] == "203.0.113.7"

@@ -18,6 +18,7 @@ from types import SimpleNamespace
 import pytest
 
 from harness import denials
+from harness.actors import AEGISLB
 from harness.lab import SANITIZED, Process, libc, wait_until
 from harness.labs.acme_lab import Cloudflare, Pebble
 from harness.labs.cluster.acme_cluster import CA_ADDRESS
@@ -242,9 +243,9 @@ def test_secrets_stay_out_of_the_serving_process(node, services):
 
 
 def test_a_preloaded_librarys_thread_is_reported(node):
+    if b"libtsan" in Path(AEGISLB).read_bytes():
+        pytest.skip("ThreadSanitizer allows no new thread after a process with threads has forked")
     node.start(prefix=("env", "PROBE_THREAD=1"))
-    if "libtsan" in Path(f"/proc/{node.pid}/maps").read_text():
-        pytest.skip("ThreadSanitizer has a thread of its own")
     assert wait_until(node.sandbox_problems, what="the notice") == {"sandbox_unavailable": "notice"}
     [thread] = [task.name for task in Path(f"/proc/{node.pid}/task").iterdir()
                 if f"thread {task.name} has no" in node.ask("show problems")]

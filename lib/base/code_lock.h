@@ -5,9 +5,9 @@
 
 #include <stdbool.h>
 
-/* Locks the program in full, and each page of its libraries from its first use. The other pages are
- * only read into the page cache, so they add nothing to the resident size. What exceeds
- * RLIMIT_MEMLOCK stays unlocked. */
+/* Locks the C library and the program in full, and then each page of the other libraries from its
+ * first use. Their other pages are only read into the page cache, so they add nothing to the
+ * resident size. What exceeds RLIMIT_MEMLOCK stays unlocked. */
 void code_lock(void);
 
 /* Tests whether that limit has left code unlocked. */

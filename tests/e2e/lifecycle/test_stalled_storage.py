@@ -2,23 +2,29 @@
 
 import concurrent.futures
 import contextlib
+import ctypes
 import json
+import os
 import re
+import shutil
 import signal
 import socket
 import subprocess
 import time
+from pathlib import Path
 
 import pytest
 
-from harness.lab import SLOW, Process, wait_until
+from harness.lab import SLOW, Process, libc, wait_until
 from harness.labs.network_lab import problems
 from harness.labs.storage_lab import StorageLab
 from harness.processes import worker_threads
+from harness.storage import CACHED, Storage
 from harness.town import GATEWAY, VIP, genkey
 
 READING_COMMANDS = ["show info", "show problems", "show failures", "show cluster", "show certs", "show usage",
                     "show traffic", "diagnose aegisagent.ai"]
+SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
 ACME = 'acme = { email = "a@example.org"; agree_tos = true; directory = "https://127.0.0.1:14000/dir"; };'
 
 
@@ -89,6 +95,36 @@ def test_an_upgrade_waits_for_its_program_and_keeps_no_connection_open(lab):
     finally:
         subprocess.run(["sh", "-c", f'kill {successor}; while grep -qs "State:.[^Z]" /proc/{successor}/status; do '
                                     "sleep 0.1; done"], timeout=30 * SLOW)
+
+
+def evict(pid, library):
+    """Frees the pages of the library that are not locked, as the kernel does when it needs memory."""
+    with open(os.pidfd_open(pid)) as process:
+        for bounds in re.findall(rf"(?m)^(\w+)-(\w+) .* {library}$", Path(f"/proc/{pid}/maps").read_text()):
+            start, end = (int(address, 16) for address in bounds)
+            libc.syscall(SYS_PROCESS_MADVISE, process.fileno(), (ctypes.c_size_t * 2)(start, end - start), 1,
+                         MADV_PAGEOUT, 0)
+    with open(f"/proc/{pid}/root{library}") as cached:
+        os.posix_fadvise(cached.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+@pytest.mark.real_root
+def test_the_c_library_stays_in_memory_under_the_lock_limit_of_a_container(towns, tmp_path):
+    """LXC's 8 MiB do not suffice for all libraries."""
+    town, disk = towns.make(1, backends=1), tmp_path / "libraries"
+    node, = town.nodes.values()
+    disk.mkdir()
+    library = shutil.copy(re.search(r"/\S+/libc\.so\S*", Path("/proc/self/maps").read_text())[0], disk)
+    storage = Storage(town.machine(node.name), tmp_path / "storage", disk, options=CACHED)
+    town.others.append(storage.server)
+    node.start(prefix=[*storage.enter, "prlimit", f"--memlock={8 << 20}", "setpriv", "--bounding-set=-ipc_lock",
+                       "env", f"LD_LIBRARY_PATH={disk}"])
+    town.wait_answer()
+    assert library in Path(f"/proc/{node.pid}/maps").read_text()
+    evict(node.pid, library)
+    with storage.stalled():
+        assert all(node.ask(command).strip() for command in READING_COMMANDS)
+        assert town.answers(timeout=2 * SLOW)
 
 
 def test_a_tracked_command_that_hangs_on_working_storage_still_moves_the_vip(lab):

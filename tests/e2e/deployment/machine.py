@@ -54,6 +54,7 @@ class Machine:
             "systemd-nspawn", "--boot", "--quiet", "--register=no", "--keep-unit", "--console=read-only",
             f"--directory={self.folder}/root", f"--machine={self.name}", "--resolv-conf=off", "--link-journal=no",
             "--network-namespace-path=/proc/self/ns/net", "--capability=CAP_NET_ADMIN,CAP_BPF,CAP_PERFMON",
+            *["--capability=CAP_IPC_LOCK"] * self.can_stall,  # without it, nspawn also filters out mlock2()
             "--system-call-filter=add_key keyctl bpf",
             "--system-call-filter=landlock_create_ruleset landlock_add_rule landlock_restrict_self",
             *(f"--bind-ro={path}" for path in self.shared),

@@ -44,7 +44,10 @@ def configure(machine, token, certificates):
         "balancer.conf", ('access = "off";', f'access = "{ACCESS_LOG}";'),
         ('["10.10.10.10", "10.10.10.11"]', '["10.10.10.20", "10.10.10.21"]'),
         ('"10.10.10.100/24"; prefer = "lb-01";', f'"{VIP}/24"; prefer = "lb-20";')))
-    machine.run("systemctl start aegislb")
+    # The host's hard limit can be lower than the unit's LimitMEMLOCK.
+    machine.write("/etc/systemd/system/aegislb.service.d/lock.conf", "[Service]\nCapabilityBoundingSet=CAP_IPC_LOCK\n")
+    machine.run("systemctl daemon-reload && systemctl start aegislb")
+    assert "memory lock limit" not in ask(machine, "show problems")
 
 
 @pytest.fixture

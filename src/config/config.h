@@ -128,9 +128,10 @@ struct config_listener {
 	struct config_alpn_routes *by_alpn; /* these routes are not in `match` */
 	const struct config_host *hosts;
 	size_t n_hosts;
-	int default_backend; /* index into config.backends, or -1 */
-	int non_tls_backend; /* likewise, for passthrough clients that do not start TLS */
-	int source_backend;  /* passthrough: see CONFIG_SOURCE_NONE */
+	int default_backend;  /* index into config.backends, or -1 */
+	int non_tls_backend;  /* likewise, for passthrough clients that do not start TLS */
+	int source_backend;   /* passthrough: see CONFIG_SOURCE_NONE */
+	bool has_route_lists; /* passthrough: a route has `allow` or `deny` */
 	bool local_hosts;
 	/* With local_hosts: the HTTPS listener behind default_backend, and in that one the way back */
 	const struct config_listener *inner, *outer;

@@ -261,6 +261,7 @@ static bool add_stream_route(struct adding *a, struct config_route *route)
 		route->allow_set = route->middleware->allow_set;
 		route->middleware = NULL;
 	}
+	l->has_route_lists |= l->mode == MODE_PASSTHROUGH && route->n_allow > 0;
 	if (is_plain && route->n_allow > 0 && l->n_allow > 0)
 		route->closed = "both the router and the listener have an allow list";
 	if (config_route_leaves_out(route, a->own.config->node)) {

@@ -530,6 +530,8 @@ static void read_passthrough(
 	if (config_setting_is_group(s))
 		build_match(r, s, l);
 	find_source_backend(r->config, l);
+	for (size_t i = 0; i < l->n_routes; i++)
+		l->has_route_lists |= l->routes[i].n_allow + l->routes[i].n_deny > 0;
 	if (r->errors->n_errors == errors && l->n_routes == 0 && l->default_backend < 0 &&
 		l->non_tls_backend < 0 && !config_lookup(s->config, "discovery"))
 		config_warning(r, s,

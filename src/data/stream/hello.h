@@ -25,6 +25,7 @@ struct hello {
 	struct mono since;	  /* start of the current attempt */
 	struct addr local;	  /* the address that the client connected to */
 	bool has_local;
+	bool sni_only;	      /* the received PROXY header forbids coalescing */
 	bool negotiates;      /* a GSSENCRequest or an SSLRequest was answered */
 	bool is_postgres;     /* an SSLRequest was accepted */
 	bool awaits_postgres; /* the server has yet to accept our SSLRequest */

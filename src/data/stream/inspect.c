@@ -79,6 +79,7 @@ static enum inspect_result apply_proxy_header(
 	c->client = proxy_header_addr(&header->source);
 	c->hello->local = proxy_header_addr(&header->destination);
 	c->hello->has_local = true;
+	c->hello->sni_only = header->sni_only;
 	congestion_expect(&c->mirror.congestion, conn_fd(c, CLIENT), header->mirror_round_trip_us);
 	refused = admission_enter(c->streams->loop, c->listener, &c->client, &c->source);
 	return refused == END_NONE ? INSPECT_DONE : refuse(ret, refused, -1);

@@ -21,6 +21,16 @@ static bool route_allows(const struct config_route *r, const struct addr *client
 	       (r->n_allow == 0 || addr_set_has(r->allow_set, client));
 }
 
+bool route_refuses_any_name(const struct conn *c)
+{
+	const struct config_listener *l = conn_config(c);
+
+	for (size_t i = 0; l->has_route_lists && i < l->n_routes; i++)
+		if (!route_allows(&l->routes[i], &c->client))
+			return true;
+	return false;
+}
+
 enum end_reason route_conn(struct conn *c, uint16_t *ret_backend)
 {
 	struct loop *loop = c->streams->loop;

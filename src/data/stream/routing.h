@@ -12,4 +12,7 @@ enum end_reason route_conn(struct conn *c, uint16_t *ret_backend);
  * false if it selects another and on_removed ends the connection. */
 bool conn_migrate(struct conn *c);
 
+/* Tests whether the address lists of some passthrough route of the listener would refuse the client. */
+bool route_refuses_any_name(const struct conn *c);
+
 #endif

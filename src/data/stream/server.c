@@ -2,6 +2,7 @@
 
 #include "data/io/proxy_header.h"
 #include "data/stream/mirror.h"
+#include "data/stream/routing.h"
 #include "data/stream/streams.h"
 #include "net/stream.h"
 #include "sandbox/broker.h"
@@ -37,13 +38,17 @@ static struct endpoint endpoint_of(struct conn *c)
 }
 
 /* Tests whether the PROXY header must forbid HTTP/2 coalescing. A browser reuses a connection for all
- * hosts in its certificate. That defeats a route which balances by source, unless this connection's
- * server was selected in the same way. */
+ * hosts in its certificate. That takes it past a route that would refuse it. It also defeats a route which
+ * balances by source, unless this connection's server was selected in the same way. */
 static bool forbids_coalescing(const struct conn *c)
 {
 	int backend = conn_config(c)->source_backend;
 
-	if (backend == CONFIG_SOURCE_NONE || c->opaque)
+	if (c->opaque)
+		return false;
+	if (c->hello->sni_only || route_refuses_any_name(c))
+		return true;
+	if (backend == CONFIG_SOURCE_NONE)
 		return false;
 	return generation_backend_slot(conn_generation(c), backend) != c->assigned.backend ||
 	       config_route_balance(route_of(c), conn_backend(c)->balance) != BALANCE_SOURCE;

@@ -244,14 +244,16 @@ def test_tiers_expose_only_what_the_balancer_would(labs):
     lab.start()
     for version in (1, 2):
         for host in (B, C, "apart.aegisagent.ai"):
-            assert lab.get(A, version=version, host=host).status == 421
+            assert lab.get(A, version=version, host=host, source=OTHER).status == 421
     assert lab.get(C).status == 404
     assert lab.get("open.aegisagent.ai", address=first.address).status == 404, "this client did not pass the balancer"
     assert received(lab, second) == received(lab, inner) == []
-    assert lab.get(A, version=2, host="open.aegisagent.ai").result == second.name
+    assert lab.get(A, version=2, host="open.aegisagent.ai", source=OTHER).result == second.name
+    assert lab.get(A, version=2, host="open.aegisagent.ai").status == 421, "the route for B would refuse this client"
 
     lab.balancer.ask(f"set server nodes/{second.name} state drain")
-    wait_until(lambda: lab.get(A, version=2, host="open.aegisagent.ai").status == 421, 20, "the balancer's drain")
+    wait_until(lambda: lab.get(A, version=2, host="open.aegisagent.ai", source=OTHER).status == 421, 20,
+               "the balancer's drain")
 
 
 # --- the hop ---

@@ -1,4 +1,4 @@
-"""A route's own balancing algorithm, and the connection coalescing that could defeat it."""
+"""A route's own balancing algorithm, and the connection coalescing that could defeat it or an address list."""
 
 import base64
 import contextlib
@@ -40,6 +40,15 @@ const socket = url => new Promise(done => {
     await fetch("/result?" + encodeURIComponent(JSON.stringify(found)));
 })();
 </script>"""
+FETCH = b"""<!doctype html><link rel=icon href=data:,><script>
+const get = host => fetch(`https://${host}/`, {credentials: "include"}).then(r => r.status, () => "refused");
+(async () => {
+    const found = {open: await get("code.aegisagent.ai"), restricted: await get("vnc.aegisagent.ai")};
+    await fetch("/result?" + encodeURIComponent(JSON.stringify(found)));
+})();
+</script>"""
+PAGES = {"/page": PAGE, "/fetch": FETCH}
+OTHERS = 'allow = ["192.0.2.0/24"];'
 
 
 class NodeNameHandler(middleware_lab.Handler):
@@ -55,7 +64,7 @@ class NodeNameHandler(middleware_lab.Handler):
             return
         if self.path.startswith("/result?"):
             self.server.results.append(json.loads(urllib.parse.unquote(self.path.partition("?")[2])))
-        self.respond(200, PAGE if self.path == "/page" else name, "Content-Type: text/html",
+        self.respond(200, PAGES.get(self.path, name), "Content-Type: text/html",
                      f"Access-Control-Allow-Origin: https://{APEX}", "Access-Control-Allow-Credentials: true")
 
 
@@ -95,13 +104,13 @@ def start_node(site, node, keys="", routes='{ backend = "app"; }'):
     assert process.running(), process.log()
 
 
-def start_tiers(site, balance='balance = "source";', version="v2", node_keys=""):
+def start_tiers(site, balance='balance = "source";', version="v2", node_keys="", names=(NOTEBOOKS, CODE, VNC)):
     results = start_services(site)
     for node in NODES:
         start_node(site, node, node_keys)
     site.balancer = middleware_lab.Balancer(site, text=f"""
         listeners = ( {{ name = "front"; bind = ["*:443"]; routes = (
-            {{ backend = "nodes"; }}, {{ sni = ["{NOTEBOOKS}", "{CODE}", "{VNC}"]; backend = "nodes"; {balance} }} );
+            {{ backend = "nodes"; }}, {{ sni = {json.dumps(names)}; backend = "nodes"; {balance} }} );
         }} );
         backends = ( {backend(443, f'proxy_protocol = "{version}";')} );""")
     return results
@@ -263,6 +272,47 @@ def test_chromium_reaches_its_source_node_from_a_round_robin_page(site):
     wait_until(lambda: len(sockets()) == 3, what="a record of each WebSocket")
     assert sockets() == {"/first": "1.1", "/own": "2.0", "/other": "2.0"}
     assert any(r.get("status") == "421" for r in records(site)), "Chromium did not try to coalesce"
+
+
+def start_local_hosts(site, lists, outer=""):
+    """Starts one daemon with both tiers. `outer` is a further listener in front of them."""
+    results = start_services(site)
+    hop = 'proxy_protocol = "v2"; health = { type = "none"; };'
+    bind = 'bind = "127.0.0.3:10443"; accept_proxy = ["127.0.0.0/8"];' if outer else 'bind = "*:443";'
+    site.balancer = middleware_lab.Balancer(site, text=f"""
+        listeners = ( {outer} {{ name = "front"; {bind} default_backend = "inner"; local_hosts = true;
+                         routes = ( {{ sni = "{VNC}"; backend = "inner"; {lists} }} ); }},
+            {{ name = "https"; mode = "http"; bind = "127.0.0.2:10443"; accept_proxy = ["127.0.0.0/8"];
+               tls = {{ certificates = ["{certificate(site)}"]; }};
+               routes = ( {{ host = ["{APEX}", "{CODE}", "{VNC}"]; backend = "app"; }} ); }} );
+        backends = ( {{ name = "inner"; servers = ["127.0.0.2:10443"]; {hop} }},
+                     {{ name = "front"; servers = ["127.0.0.3:10443"]; {hop} }},
+                     {backend(8080, name="app", nodes=["aegis-01"])} );""")
+    return results
+
+
+@pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
+def test_chromium_does_not_take_an_outsider_past_an_allow_list(site):
+    results = start_tiers(site, OTHERS, names=[VNC])
+    open_in_chromium(site, f"https://{APEX}/fetch")
+    wait_until(lambda: results, 120, "the browser's result")
+    assert results[0] == {"open": 200, "restricted": "refused"}
+
+
+@pytest.mark.parametrize("lists, expected", [
+    (OTHERS, 421), ('deny = ["10.10.10.0/24"];', 421),
+    ('allow = ["10.10.10.0/24"];', 200), ('deny = ["192.0.2.0/24"];', 200)])
+def test_only_clients_whom_all_routes_admit_share_a_connection(site, lists, expected):
+    start_local_hosts(site, lists)
+    assert ask_h2(site, APEX, APEX)[0] == 200
+    assert ask_h2(site, APEX, VNC)[0] == expected
+
+
+def test_a_second_passthrough_listener_keeps_the_ban_on_sharing(site):
+    start_local_hosts(site, "", f"""{{ name = "outer"; bind = "*:443"; default_backend = "front";
+                                      routes = ( {{ sni = "{VNC}"; backend = "front"; {OTHERS} }} ); }},""")
+    assert ask_h2(site, APEX, APEX)[0] == 200
+    assert ask_h2(site, APEX, VNC)[0] == 421
 
 
 def test_host_of_another_node_gets_421_instead_of_404(site):

@@ -23,6 +23,7 @@
 #include "http/bytes.h"
 #include "runtime/access/added.h"
 #include "runtime/forwarding/choice.h"
+#include "runtime/forwarding/reach.h"
 #include "runtime/forwarding/table.h"
 #include "runtime/route.h"
 
@@ -308,6 +309,19 @@ static bool has_fixed_sni(const struct http_exchange *x, struct span host)
 	       (x->protocol->is_http1 || !tls_covers_name(x->conn->link.tls, host));
 }
 
+/* QUIC has no PROXY header that could forbid coalescing, so this goes by the routes that the balancers announce. */
+static bool skips_balancer_lists(const struct http_exchange *x, struct span host)
+{
+	const struct forwarding *f = forwarding_of(loop_snapshot(x->conn->loop));
+	char sni[HOSTNAME_SIZE];
+	int n;
+
+	if (!f || !http_conn_is_http3(x->conn) || x->conn->via.family == AF_UNSPEC)
+		return false;
+	n = hostname_normalize(tls_name(x->conn->link.tls), sni);
+	return forwarding_skips_balancer_lists(f, span_of(sni, n > 0 ? (size_t)n : 0), host);
+}
+
 /* Returns why the client must open a new connection for this host (RFC 9110 7.4), or NULL. Without
  * SNI a new connection would be no different. Only HTTP/2 and HTTP/3 clients coalesce connections. */
 static const char *why_misdirected(const struct http_exchange *x, struct span host)
@@ -316,6 +330,8 @@ static const char *why_misdirected(const struct http_exchange *x, struct span ho
 		return "this connection's certificate does not cover the host";
 	if (!x->protocol->is_http1 && !http_conn_coalesces(x->conn))
 		return "this connection serves only its SNI name";
+	if (skips_balancer_lists(x, host))
+		return "the balancer must admit a connection for this host";
 	return NULL;
 }
 

@@ -70,6 +70,17 @@ static enum forwarding_reach reach_through(const struct forwarding_front *front,
 	return server->flags & PASSTHROUGH_DRAINED ? FORWARDING_DRAINED : FORWARDING_DISABLED;
 }
 
+bool forwarding_skips_balancer_lists(const struct forwarding *f, struct span sni, struct span host)
+{
+	for (const struct forwarding_front *front = f->fronts; front; front = front->next) {
+		const struct forwarding_front_route *r = route_for(front, true, host);
+
+		if (r->is_restricted && r->id != route_for(front, true, sni)->id)
+			return true;
+	}
+	return false;
+}
+
 bool forwarding_is_behind_balancer(const struct forwarding *f, const struct forwarding_arrival *a)
 {
 	for (const struct forwarding_front *front = f->fronts; front; front = front->next)

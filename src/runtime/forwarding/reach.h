@@ -72,4 +72,8 @@ bool forwarding_are_siblings(const struct forwarding *f, const struct forwarding
 struct forwarding_arrival forwarding_typical_arrival(
 	const struct forwarding *f, const struct forwarding_listener *own, struct span sni);
 
+/* Tests whether a balancer has `allow` or `deny` for a host, which it has not applied to a connection with this SNI
+ * name. Both are normalized. */
+bool forwarding_skips_balancer_lists(const struct forwarding *f, struct span sni, struct span host);
+
 #endif

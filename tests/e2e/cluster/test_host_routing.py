@@ -382,24 +382,37 @@ def test_coalesced_http2_request_for_another_node_gets_421(labs, authority):
     assert coalesced() == {first.name: ("503", 1), second.name: ("503", 1)}
 
 
+def fetch_http3(program, name, host, path="/"):
+    client = h3_lab.Http3(program, BALANCER, 443, name)
+    try:
+        wait_until(lambda: client.poll() or client.ready, what="the handshake")
+        response = client.request(path, host=host)
+        wait_until(lambda: client.poll() or response.ended, what="the response")
+        return response.status
+    finally:
+        client.close()
+
+
 def test_quic_is_routed_and_coalesced_http3_gets_421(labs, tmp_path):
     program = h3_lab.compile_client(tmp_path)
     lab = labs().start()
     lab.nodes[0].stop_application()
     for member in (lab.balancer, lab.nodes[0]):
         lab.await_serving(NOTEBOOK, lab.nodes[1], at=member)
+    assert [fetch_http3(program, NOTEBOOK, NOTEBOOK) for _ in range(4)] == [200] * 4
+    assert sorted(fetch_http3(program, SITE, NOTEBOOK) for _ in range(4)) == [200, 200, 421, 421]
 
-    def fetch(name, host):
-        client = h3_lab.Http3(program, BALANCER, 443, name)
-        try:
-            wait_until(lambda: client.poll() or client.ready, what="the handshake")
-            response = client.request("/", host=host)
-            wait_until(lambda: client.poll() or response.ended, what="the response")
-            return response.status
-        finally:
-            client.close()
-    assert [fetch(NOTEBOOK, NOTEBOOK) for _ in range(4)] == [200] * 4
-    assert sorted(fetch(SITE, NOTEBOOK) for _ in range(4)) == [200, 200, 421, 421]
+
+def test_coalesced_http3_does_not_skip_the_balancers_allow_list(labs, tmp_path):
+    program = h3_lab.compile_client(tmp_path)
+    lab = labs(nodes=1)
+    lab.balancer.template = lab.balancer.template.replace(
+        'backend = "nodes"; } );', 'backend = "nodes"; allow = ["192.0.2.0/24"]; } );')
+    for member in lab.balancers + lab.nodes:
+        member.template = member.template.replace("$no_forwarding", "")
+    lab.start()
+    wait_until(lambda: fetch_http3(program, NOTEBOOK, SITE) == 421, what="the balancer's routes on the node")
+    assert fetch_http3(program, NOTEBOOK, NOTEBOOK) == fetch_http3(program, NOTEBOOK, ONLY, "/health") == 200
 
 
 # --- one view ---

@@ -31,6 +31,16 @@ static enum match_result match_text(
 	return result_of(span_eq(text, wanted));
 }
 
+static enum match_result match_client(const struct config_condition *c, struct match_input *in)
+{
+	if (!in->client || !addr_in_prefix(in->client, &c->network))
+		return MATCH_NO;
+	if (c->network.bits == 0)
+		return MATCH_YES;
+	in->is_in_network = true;
+	return result_of(!in->is_outsider);
+}
+
 static enum match_result match_host(const struct config_condition *c, struct match_input *in)
 {
 	struct span suffix;
@@ -198,7 +208,7 @@ enum match_result match_condition(
 {
 	switch (c->kind) {
 	case CONDITION_CLIENT:
-		return result_of(in->client && addr_in_prefix(in->client, &c->network));
+		return match_client(c, in);
 	case CONDITION_METHOD: /* many frameworks treat "delete" as "DELETE" */
 		return result_of(http_same(in->request->method_text, span_str(c->value)));
 	case CONDITION_HOST:

@@ -37,6 +37,10 @@ struct match_input {
 	/* Set by route_find() to a container's route whose access rule the resulting route would skip. The request
 	 * then gets 503, unless it is forwarded. */
 	const struct config_route *closed_by;
+	/* For runtime/unlisted_proxy.h. */
+	bool is_in_network;	 /* set by a `client` test that matches */
+	bool is_outsider;	 /* such a test matches only if it is for all addresses */
+	bool has_lost_exemption; /* the client's address would have lifted a login */
 };
 
 enum match_result { MATCH_NO, MATCH_YES, MATCH_LIMIT, MATCH_MAYBE };

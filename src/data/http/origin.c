@@ -2,6 +2,7 @@
 
 #include "http/bytes.h"
 #include "http/forwarded.h"
+#include "runtime/unlisted_proxy.h"
 
 static bool is_trusted(const struct config_listener *l, const struct addr *a)
 {
@@ -94,21 +95,6 @@ struct http_origin http_origin_of(struct http_exchange *x, struct span bytes)
 	return o;
 }
 
-static bool parse_hop(const struct http_field *field, struct span entry, struct addr *ret)
-{
-	char text[ADDR_TEXT_MAX];
-
-	if (field->id == HTTP_FORWARDED)
-		entry = http_forwarded_parameter(entry, "for");
-	entry = http_forwarded_address(entry);
-	/* Reject an IPv6 zone, which names an interface of another machine. */
-	if (entry.n >= sizeof(text) || memchr(entry.p, '%', entry.n))
-		return false;
-	memcpy(text, entry.p, entry.n);
-	text[entry.n] = '\0';
-	return addr_parse_ip(text, ret);
-}
-
 struct addr http_origin_client(const struct http_exchange *x, struct span bytes, const char *header)
 {
 	const struct config_listener *l = http_exchange_listener(x);
@@ -121,7 +107,7 @@ struct addr http_origin_client(const struct http_exchange *x, struct span bytes,
 		if (!http_is(http_part(bytes, field->name), header))
 			continue;
 		while (http_next_word(&list, &entry)) {
-			if (!parse_hop(field, entry, &hop))
+			if (!unlisted_proxy_parse_hop(field, entry, &hop))
 				client.family = AF_UNSPEC;
 			else if (client.family == AF_UNSPEC || !is_trusted(l, &hop))
 				client = hop;

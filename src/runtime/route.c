@@ -11,6 +11,7 @@
 #include "runtime/access/stand_in.h"
 #include "runtime/generation.h"
 #include "runtime/snapshot.h"
+#include "runtime/unlisted_proxy.h"
 #include "sni/sni.h"
 
 int route_by_alpn(const struct config_listener *listener, struct span normal, struct span alpn)
@@ -338,15 +339,15 @@ static int route_once(
  * cookie or parameter could take the request past another route's access rule. */
 int route_reading(const struct config_listener *listener, struct match_input *in, struct span path)
 {
-	int route = route_once(listener, in, path), other;
+	int route = unlisted_proxy_route(listener, in, path, route_once), other;
 	const struct config_route *chosen;
 
 	if (!in->is_ambiguous || route < 0 || !config_route_has_backends(&listener->routes[route]))
 		return route;
 	in->chosen = chosen = &listener->routes[route];
-	other = route_once(listener, in, path);
+	other = unlisted_proxy_route(listener, in, path, route_once);
 	in->chosen = NULL;
-	if (other == ROUTE_MATCH_LIMIT)
+	if (other < ROUTE_NONE)
 		return other;
 	return other >= 0 && has_extra_rule(&listener->routes[other], chosen) ? ROUTE_BAD_PATH
 									      : route;
@@ -556,9 +557,14 @@ const char *route_ending(const struct config_route *route)
 	return route->all_endings && route->path[0] ? "*" : "";
 }
 
-int route_by_labels(const struct config_listener *l, struct match_input *in, struct span path)
+static int best_router(const struct config_listener *l, struct match_input *in, struct span path)
 {
 	return best_route(l, hostmatch_find(l->match, in->host), true, in, path).route;
+}
+
+int route_by_labels(const struct config_listener *l, struct match_input *in, struct span path)
+{
+	return unlisted_proxy_route(l, in, path, best_router);
 }
 
 bool route_names_host(const struct config_listener *l, struct span host)

@@ -111,8 +111,9 @@ enum worker_event_kind {
 	WORKER_EVENT_ERRORS,	    /* errors[n] in `items` */
 	WORKER_EVENT_TOP,	    /* the `n` bytes of an encoded top/report.h in `items` */
 	WORKER_EVENT_AUTH_FAILED,   /* errors[0].name is the user; n is 0 if out of memory */
-	WORKER_EVENT_LIMIT_USAGE,   /* passed[n] in `items` */
-	WORKER_EVENT_OFFENSES,	    /* offenses[n] in `items` */
+	WORKER_EVENT_UNLISTED_PROXY,	/* errors[0].client is the proxy; likewise */
+	WORKER_EVENT_LIMIT_USAGE,	/* passed[n] in `items` */
+	WORKER_EVENT_OFFENSES,		/* offenses[n] in `items` */
 	WORKER_EVENT_FAILED_REQUESTS,	/* failed[n] in `items` */
 	WORKER_EVENT_SAMPLES,		/* samples[n] in `items` */
 	WORKER_EVENT_REDIS,		/* an outage if items.away is set, otherwise a recovery */

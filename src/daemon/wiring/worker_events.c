@@ -60,6 +60,9 @@ static void dispatch(const struct subsystems *s, struct worker_event *r, struct 
 	case WORKER_EVENT_AUTH_FAILED:
 		workers_on_auth_failed(s->workers, r);
 		break;
+	case WORKER_EVENT_UNLISTED_PROXY:
+		unlisted_proxies_on_event(&s->workers->unlisted_proxies, s->process, r);
+		break;
 	case WORKER_EVENT_LIMIT_USAGE:
 		shared_limits_on_usage(s->shared_limits, r->items.passed, r->n);
 		break;

@@ -45,6 +45,7 @@ struct http {
 	uint32_t renew_left; /* connections not yet visited since a reload */
 	bool wants_renewal;  /* see http_reload_note_response() */
 	bool idle_may_stay;  /* while draining, idle clients may send one more request */
+	struct mono next_outsider_report; /* see access/outsider.h */
 	uint64_t date_second;
 	char date[HTTP_DATE_MAX];
 };

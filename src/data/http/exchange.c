@@ -5,6 +5,7 @@
 #include "config/routing/addr_set.h"
 #include "config/routing/nodes.h"
 #include "config/sites/fallback.h"
+#include "data/http/access/outsider.h"
 #include "data/http/access/status_route.h"
 #include "data/http/account.h"
 #include "data/http/chain.h"
@@ -215,7 +216,7 @@ static void run_handler(struct http_exchange *x, const struct config_route *r, s
 	switch (r->action) {
 	case ACTION_BACKEND:
 	case ACTION_STATUS:
-		if (!r->has_private_status || http_status_route_admit(x, r))
+		if (!r->has_private_status || http_status_route_admit(x, r, bytes))
 			forward(x, r, backend, bytes);
 		return;
 	case ACTION_FILES:
@@ -450,6 +451,36 @@ static __attribute__((noinline)) enum middleware_result start_with_others(
 		       : MIDDLEWARE_CONTINUE;
 }
 
+static void refuse_unroutable(struct http_exchange *x, const struct match_input *in, int error)
+{
+	if (error == ROUTE_MATCH_LIMIT) {
+		http_exchange_refuse(x, 400, END_REQUEST_TOO_LARGE,
+			"the request exceeds the match limit of a route's regular expression");
+	} else if (in->has_lost_exemption) {
+		x->is_blameless = true;
+		http_exchange_refuse(x, 403, END_SOURCE_REFUSED,
+			"the proxy that has forwarded this request is not in trusted_proxies");
+	} else {
+		http_exchange_refuse(x, 400, END_REQUEST_MALFORMED,
+			"the path is badly encoded, ambiguous or outside the root, or a repeated "
+			"value is ambiguous");
+	}
+}
+
+/* Reports an outsider who reaches a route by the address of an unlisted proxy. */
+static inline void report_outsider(struct http_exchange *x, const struct match_input *in, int route)
+{
+	const struct config_listener *l = in->listener;
+
+	if (route < 0)
+		return;
+	if (l->n_allow > 0)
+		http_outsider_report(x, in->bytes, l->allow_set);
+	if (in->is_in_network && !in->has_lost_exemption && l->routes[route].match &&
+		config_route_serves_content(&l->routes[route]))
+		http_outsider_report(x, in->bytes, NULL);
+}
+
 /* Returns true if the request has moved to another listener, and must be routed again. */
 static bool route_on_listener(struct http_exchange *x, struct span bytes)
 {
@@ -471,15 +502,8 @@ static bool route_on_listener(struct http_exchange *x, struct span bytes)
 	if (!http_client_cert_admit(x, host, bytes))
 		return false;
 	found = route_find(http_exchange_listener(x), &in, &skip);
-	if (found == ROUTE_BAD_PATH) {
-		http_exchange_refuse(x, 400, END_REQUEST_MALFORMED,
-			"the path is badly encoded, ambiguous or outside the root, or a repeated "
-			"value is ambiguous");
-		return false;
-	}
-	if (found == ROUTE_MATCH_LIMIT) {
-		http_exchange_refuse(x, 400, END_REQUEST_TOO_LARGE,
-			"the request exceeds the match limit of a route's regular expression");
+	if (found < ROUTE_NONE) {
+		refuse_unroutable(x, &in, found);
 		return false;
 	}
 	if (found >= 0 && config_route_is_redirect(&in.listener->routes[found]) &&
@@ -495,6 +519,7 @@ static bool route_on_listener(struct http_exchange *x, struct span bytes)
 		http_refuse_misdirected(x, bytes, misdirected);
 		return false;
 	}
+	report_outsider(x, &in, found);
 	x->is_unavailable |= in.closed_by != NULL;
 	x->route = (int16_t)found;
 	x->extra_slashes = (uint16_t)skip;

@@ -1,5 +1,6 @@
 /* Responds with 403 to clients that the allow and deny lists exclude. */
 #include "config/routing/addr_set.h"
+#include "data/http/access/outsider.h"
 #include "data/http/middleware.h"
 
 static enum middleware_result admit_if(struct http_exchange *x, bool is_allowed)
@@ -12,7 +13,11 @@ static enum middleware_result admit_if(struct http_exchange *x, bool is_allowed)
 
 static enum middleware_result allow(const struct middleware_call *call)
 {
-	return admit_if(call->x, addr_set_has(call->group->allow_set, &call->x->client));
+	bool is_listed = addr_set_has(call->group->allow_set, &call->x->client);
+
+	if (is_listed)
+		http_outsider_report(call->x, call->head, call->group->allow_set);
+	return admit_if(call->x, is_listed);
 }
 
 static enum middleware_result deny(const struct middleware_call *call)

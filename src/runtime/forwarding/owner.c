@@ -4,6 +4,7 @@
 #include "runtime/forwarding/nodes.h"
 #include "runtime/forwarding/rank.h"
 #include "runtime/route.h"
+#include "runtime/unlisted_proxy.h"
 
 /* Tests for a route to an application. A discovered route counts even without a backend, because it
  * then stands for a container that is stopped or has a bad label. */
@@ -21,12 +22,33 @@ int forwarding_compare(const struct announced_route *a, const struct announced_r
 	return order ? order : (a->condition > b->condition) - (a->condition < b->condition);
 }
 
+/* A member gives the visitor of an unlisted proxy the route with the login, as this node has done. Without a route
+ * here, it is unknown whether a condition lifts a login. */
+static enum route_test evaluate_for_outsider(const struct own_request *own,
+	struct member_rules_probe probe, const struct config_condition *c, enum route_test as_peer)
+{
+	struct match_input in = *own->in;
+	enum route_test result;
+
+	in.listener = own->listener;
+	if (!unlisted_proxy_names_outsider(&in, &(struct addr){0}))
+		return as_peer;
+	in.is_outsider = true;
+	probe.in = &in;
+	result = member_rules_evaluate(&probe, c);
+	own->in->regex_spent = in.regex_spent;
+	return own->route || result == as_peer ? result : ROUTE_TEST_UNKNOWN;
+}
+
 static enum route_test evaluate(const struct forwarding_search *s, const struct config_condition *c)
 {
 	const struct own_request *own = &s->request->own;
 	struct member_rules_probe probe = {own->listener, own->in, s->path, false};
+	enum route_test result = c ? member_rules_evaluate(&probe, c) : ROUTE_TEST_UNKNOWN;
 
-	return c ? member_rules_evaluate(&probe, c) : ROUTE_TEST_UNKNOWN;
+	if (!c || (own->route && !own->in->has_lost_exemption))
+		return result;
+	return evaluate_for_outsider(own, probe, c, result);
 }
 
 static const struct config_condition *condition_of(

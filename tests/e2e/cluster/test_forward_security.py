@@ -39,6 +39,22 @@ def received(lab, node):
 
 # --- guards ---
 
+@pytest.mark.parametrize("has_site", [True, False])
+def test_the_visitor_of_an_unlisted_proxy_logs_in_on_the_other_node(labs, tmp_path, has_site):
+    site = route(A, f"""auth = {{ users = "{write_users(tmp_path, "ann", password="pw")}"; }};
+                        paths = ( {{ match = {{ client = ["{CLIENT}"]; }}; public = true; }} );""")
+    lab = labs(routes=routes(B, site))
+    if not has_site:
+        lab.nodes[0].changes["routes"] = routes(B)
+    lab.start()
+    if has_site:
+        drain(lab, lab.nodes[0])
+    wait_until(lambda: lab.get(A, "/").result == "lb-02", what="forwarding")
+    outsider = [("X-Forwarded-For", "198.51.100.7")]
+    assert lab.get(A, "/", headers=outsider).result == 401
+    assert lab.get(A, "/", headers=[*outsider, ("Authorization", basic("ann", "pw"))]).result == "lb-02"
+
+
 def test_guards_apply_to_the_real_client_once(labs, tmp_path):
     asked = []
 

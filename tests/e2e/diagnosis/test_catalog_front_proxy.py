@@ -1,12 +1,14 @@
 """A guard refuses the proxy in front of aegislb. The advice must admit the visitor, and no stranger."""
 
 import contextlib
+import json
 import re
 import socket
 
 import pytest
 
 from harness.lab import SLOW, ip, wait_until
+from harness.labs.dashboard_lab import PASSWORD, basic, write_users
 from harness.labs.diagnosis_lab import DiagnosisLab, is_served
 from harness.labs.endpoints import loopback_namespace
 
@@ -123,6 +125,34 @@ def test_client_address(lab, wrong):
         lab.configure(route=ALLOW, listener=trusted + settings_in(fix))
         assert_only_the_visitor_is_served(lab)
         wait_until(lambda: "change allow" in lab.own_failures()[0]["fix"], what="the advice for a stranger")
+
+
+@pytest.mark.parametrize("header", ["X-Forwarded-For", "X-Real-IP", "Forwarded"])
+def test_password_except_on_the_lan(lab, header):
+    users = write_users(lab.folder, "alice")
+    lab.configure(route=f"""auth = {{ users = "{users}"; }};
+                            paths = ( {{ match = {{ client = ["10.0.0.0/8"]; }}; public = true; }} );""")
+    with nginx(lab, header, LAN_PROXY):
+        assert visit(lab, LAN_PROXY) and visit(lab, LAN_PROXY, port=lab.port)
+        for forged in "", f"{header}: 10.0.0.9\r\n", f'{header}: "\r\n':
+            assert not visit(lab, STRANGER, forged)
+        assert visit(lab, STRANGER, f"Authorization: {basic('alice', PASSWORD)}\r\n")
+
+
+def test_warning_for_a_list_that_admits_the_proxy(lab):
+    def warnings():
+        listed = json.loads(lab.balancer.ask("show problems json"))["problems"]
+        return [p for p in listed if p["kind"] == "proxy_unlisted"]
+
+    route = 'allow = ["10.0.0.0/8"];'
+    lab.configure(route=route)
+    with nginx(lab, source=LAN_PROXY):
+        assert visit(lab, STRANGER)
+        warning = str(wait_until(lambda: visit(lab, STRANGER) and warnings(), what="the warning"))
+        assert LAN_PROXY in warning and "trusted_proxies" in warning
+        lab.configure(route=route,
+                      listener=f'trusted_proxies = ["{LAN_PROXY}"]; client_address = "header:X-Forwarded-For";')
+        assert not visit(lab, STRANGER) and not warnings()
 
 
 def test_allow_on_the_listener(lab):

@@ -3,6 +3,7 @@
 #define CONTROL_CORE_WORKERS_WORKERS_H
 
 #include "control/core/process.h"
+#include "control/core/workers/unlisted_proxies.h"
 #include "control/core/workers/watchdog.h"
 #include "mailbox/mailbox.h"
 #include "ring/ring.h"
@@ -30,6 +31,7 @@ struct workers {
 	struct mono overload_ends; /* see memory.h */
 	uint64_t overload_mib;	   /* the limit that last cost a client */
 	char *redis_error;	   /* the last one logged; NULL while Redis is reachable */
+	struct unlisted_proxies unlisted_proxies;
 };
 
 /* Frees the members that `workers` owns. */

@@ -168,8 +168,9 @@ static const struct cause_advice *access_advice(const struct failure *f)
 		"the route leads to this node's status server, and <client> is not a visitor with "
 		"a private address",
 		"add auth or allow to the route, or public = true; to show the dashboard to "
-		"everyone. Behind one of trusted_proxies, set client_address. If you meant an "
-		"application, move it or status.http to another port"};
+		"everyone. Behind your own proxy or tunnel, set trusted_proxies and "
+		"client_address. "
+		"If you meant an application, move it or status.http to another port"};
 	static const struct cause_advice kept_rule = {BLAME_CLIENT, NULL,
 		"the site keeps the access rule of container <detail>, which refused the request",
 		"if the client should get in, correct that container's labels, or give the site a "

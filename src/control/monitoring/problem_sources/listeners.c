@@ -2,6 +2,7 @@
 
 #include "config/advice/advice.h"
 #include "config/quic.h"
+#include "control/core/workers/workers.h"
 #include "control/security/certs/certificates.h"
 #include "tls/mtls_policy.h"
 #include "tls/mtls_trust.h"
@@ -45,6 +46,7 @@ void problems_of_listeners(const struct subsystems *deps, struct problems *list)
 	json_t *seen = json_object();
 
 	problems_of_unprotected_routes(c, list);
+	unlisted_proxies_report(&deps->workers->unlisted_proxies, deps->process, list);
 	problems_of_certificates(deps, list);
 	for (size_t i = 0; i < c->n_listeners; i++) {
 		const struct config_listener *l = &c->listeners[i];

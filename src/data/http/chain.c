@@ -428,6 +428,11 @@ bool http_chain_is_contended(struct http_exchange *x)
 
 /* --- the response --- */
 
+bool middleware_has_login(const struct http_exchange *x)
+{
+	return x->chain->n_to_login > 0;
+}
+
 bool middleware_lacks_login(const struct http_exchange *x)
 {
 	return x->chain->lacks_login;

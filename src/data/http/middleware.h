@@ -138,6 +138,9 @@ int middleware_route(const struct http_exchange *x);
 /* Returns the path before any rewriting. */
 struct span middleware_received_path(const struct http_exchange *x);
 
+/* Tests whether the chain has a login, including one that another route has added. */
+bool middleware_has_login(const struct http_exchange *x);
+
 /* Tests whether the request was refused before it had passed all authentication of its chain. */
 bool middleware_lacks_login(const struct http_exchange *x);
 

@@ -78,6 +78,7 @@ static bool authenticate(
 		return refuse(x, head, result);
 	if (!identity)
 		return true;
+	x->has_client_cert = true;
 	http_edits_add(
 		&x->request_edits, span_str(conf->client_header), span_str(identity->subject));
 	http_edits_add(&x->request_edits, span_str(MTLS_FINGERPRINT_HEADER),

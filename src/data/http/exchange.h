@@ -117,6 +117,7 @@ struct http_exchange {
 	bool is_auth_request; /* to a forward_auth service */
 	uint8_t added_for;    /* the enum added_reason of the running or refusing middleware */
 	bool is_private_file; /* shared caches must not store the folder's response */
+	bool has_client_cert; /* the host has accepted a client certificate */
 	bool is_blameless;    /* auto_ban must not count the response */
 
 	/* Timeouts */

@@ -14,6 +14,7 @@ struct compression {
 	struct compress_choice choice;
 	struct http_buffer *held_tags; /* the client's If-None-Match, if a 304 may need it */
 	bool has_tags;		       /* it has sent that header */
+	bool has_credentials;	       /* the request shows who the client is */
 };
 
 static void worker_free(void *shared)
@@ -157,6 +158,8 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	for (const struct http_field *f = h->fields; f < h->fields + h->n_fields; f++)
 		if (f->id == HTTP_ACCEPT_ENCODING)
 			http_coding_read(&coding, http_part(call->head, f->value));
+		else if (f->id == HTTP_AUTHORIZATION)
+			c->has_credentials = true;
 		else if ((call->head.p[f->name.at] | 0x20) == 'i')
 			may_have_conditions = true;
 	if (call->x->request.minor == 1)
@@ -164,6 +167,8 @@ static enum middleware_result on_request(const struct middleware_call *call)
 	if (c->choice.encoding != HTTP_ENCODING_IDENTITY)
 		c->choice.url_hash =
 			load_hash_text(call->x->conn->loop->load, call->x->request.path);
+	/* After NTLM or Negotiate, the server's connection stands for the header. */
+	c->has_credentials |= call->x->conn->own != NULL;
 	c->body.x = call->x;
 	c->body.worker = call->shared;
 	if (may_have_conditions)
@@ -198,16 +203,6 @@ static bool is_wanted_type(const struct config_compress *conf, struct span value
 	return false;
 }
 
-static bool has_word(struct span list, const char *word)
-{
-	struct span w;
-
-	while (http_next_word(&list, &w))
-		if (http_is(w, word))
-			return true;
-	return false;
-}
-
 /* The properties of a response that decide whether it is compressed. */
 struct properties {
 	bool has_type;	      /* that of the full response is known */
@@ -215,6 +210,7 @@ struct properties {
 	bool must_not_change; /* already encoded, or must not be transformed */
 	bool varies;	      /* Vary already covers Accept-Encoding */
 	bool is_personal;     /* it must not be remembered */
+	bool is_public;	      /* it may be remembered even after a login */
 };
 
 static void read_cache_control(struct properties *f, struct span list)
@@ -226,6 +222,18 @@ static void read_cache_control(struct properties *f, struct span list)
 
 		f->must_not_change |= http_is(name, "no-transform");
 		f->is_personal |= http_is(name, "private") || http_is(name, "no-store");
+		f->is_public |= http_is(name, "public");
+	}
+}
+
+static void read_vary(struct properties *f, struct span list)
+{
+	struct span word;
+
+	while (http_next_word(&list, &word)) {
+		f->varies |= http_is(word, "accept-encoding") || http_is(word, "*");
+		f->is_personal |= http_is(word, "cookie") || http_is(word, "authorization") ||
+				  http_is(word, "*");
 	}
 }
 
@@ -246,7 +254,7 @@ static struct properties properties_of(
 		else if (h->fields[i].id == HTTP_CONTENT_ENCODING)
 			f.must_not_change |= !http_is(value, "identity");
 		else if (http_is(name, "vary"))
-			f.varies |= has_word(value, "accept-encoding") || has_word(value, "*");
+			read_vary(&f, value);
 		else if (http_is(name, "cache-control"))
 			read_cache_control(&f, value);
 		else if (http_is(name, "set-cookie"))
@@ -255,6 +263,18 @@ static struct properties properties_of(
 			f.must_not_change |= compress_is_digest(name);
 	}
 	return f;
+}
+
+/* The rules are those of a shared cache (RFC 9111 3.5), because the length of a response shows whether it is a copy,
+ * and so whether another user has fetched it. */
+static bool may_remember(const struct compression *c, const struct properties *f)
+{
+	const struct http_exchange *x = c->body.x;
+
+	if (f->is_personal || x->is_private_file)
+		return false;
+	return f->is_public ||
+	       !(c->has_credentials || x->has_client_cert || middleware_has_login(x));
 }
 
 /* --- the response head --- */
@@ -310,7 +330,7 @@ static enum middleware_result on_response(
 	if (!r || r->status < 200 || x->assigned.backend == UINT16_MAX || x->body_filter)
 		return MIDDLEWARE_CONTINUE;
 	f = properties_of(conf, x, response->head);
-	c->choice.may_remember = !f.is_personal && !x->is_private_file;
+	c->choice.may_remember = may_remember(c, &f);
 	is_compressed = c->choice.encoding != HTTP_ENCODING_IDENTITY && f.has_wanted_type &&
 			!f.must_not_change && r->status != 204 && r->status != 206 &&
 			(!r->has_length || (r->length > 0 && r->length >= conf->min_length));

@@ -6,12 +6,10 @@
 #include "data/proxy/restart/accept.h"
 
 #include <errno.h>
+#include <string.h>
 #include <sys/param.h>
 
-enum {
-	REPLAY_MAX = 16384, /* largest request that is kept for a retry */
-	READS_PER_SEND = 8,
-};
+enum { READS_PER_SEND = 8 };
 
 /* --- from the client into to_server, once that is fully sent --- */
 
@@ -36,12 +34,12 @@ static size_t body_room(const struct http_buffer *to)
 }
 
 /* Reserves room for more of the body. Keeps the sent bytes for a retry, until the request would exceed
- * REPLAY_MAX. */
+ * PROXY_REPLAY_MAX. */
 static bool reserve_for_server(struct http_exchange *x)
 {
 	size_t kept = http_buffer_held(x->proxy->to_server).n;
 
-	if (x->proxy->replayable && kept + HTTP_FLOW_ROOM <= REPLAY_MAX)
+	if (x->proxy->replayable && kept + HTTP_FLOW_ROOM <= PROXY_REPLAY_MAX)
 		return http_buffer_reserve(
 			http_relay_pool(x), &x->proxy->to_server, HTTP_FLOW_ROOM);
 	http_relay_forget_request(x);
@@ -181,6 +179,27 @@ void http_relay_sent(struct http_exchange *x, size_t n)
 	http_relay_note_progress(x);
 }
 
+/* Records what unread/misread.h needs of the next n bytes, which have just been sent. A member always reads a body. */
+static void note_sent(struct http_exchange *x, size_t n)
+{
+	struct http_upstream *u = x->proxy->upstream;
+	const struct http_buffer *to = x->proxy->to_server;
+	const uint8_t *bytes = to->bytes + to->start + x->proxy->sent;
+	uint32_t of_head;
+
+	if ((x->request.body.kind == HTTP_BODY_NONE && !u->last_body.has_bytes) || x->proxy->is_hop)
+		return;
+	if (u->sent_head_bytes == 0) { /* the shortest request line is longer than u->method */
+		const uint8_t *space = memchr(bytes, ' ', sizeof(u->method));
+
+		u->n_method = (uint8_t)(space ? (size_t)(space - bytes) : sizeof(u->method));
+		memcpy(u->method, bytes, u->n_method);
+	}
+	of_head = (uint32_t)MIN(n, x->proxy->head_bytes - u->sent_head_bytes);
+	u->sent_head_bytes += of_head;
+	unread_body_add(&u->sent_body, span_of(bytes + of_head, n - of_head));
+}
+
 /* Handles a failed send. The relay keeps reading, because the server may have responded before
  * closing. */
 static enum http_relay_state send_failed(struct http_exchange *x, int error)
@@ -221,6 +240,7 @@ enum http_relay_state http_relay_send_unsent(struct http_exchange *x)
 			break;
 		if (n < 0)
 			return send_failed(x, (int)-n);
+		note_sent(x, (size_t)n);
 		http_relay_sent(x, (size_t)n);
 	}
 	return HTTP_RELAY_WAIT;

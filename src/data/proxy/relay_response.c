@@ -12,6 +12,7 @@
 #include "data/proxy/pool.h"
 #include "data/proxy/relay_internal.h"
 #include "data/proxy/slash_redirect.h"
+#include "data/proxy/unread/misread.h"
 #include "http/bytes.h"
 #include "net/transport.h"
 #include "proxyproto/hop_header.h"
@@ -265,18 +266,6 @@ static bool can_retry(const struct http_exchange *x, const struct config_backend
 	       !loop_snapshot(x->conn->loop)->backends[x->assigned.backend].failing_open;
 }
 
-/* Tests whether the server rejects a request line that may have begun with the last request's body. A status of 0
- * stands for a malformed response, such as Python's HTTP/0.9 error page. Only 501, for an unknown method, shows
- * that a request which changes something was not processed. */
-static bool has_misread(const struct http_exchange *x, unsigned status)
-{
-	if (!x->proxy->upstream->may_hold_body || !x->proxy->replayable)
-		return false;
-	return status == 501 || (http_method_is_safe(x->request.method) &&
-					(status == 0 || status == 400 || status == 405 ||
-						status == 414 || status == 505));
-}
-
 /* Discards the response, so that the request is sent on a new connection. */
 static enum http_relay_state send_again(struct http_exchange *x)
 {
@@ -325,6 +314,25 @@ static enum http_relay_state move_first_bytes(struct http_exchange *x)
 	return state;
 }
 
+/* Keeps a response from the client that may quote the last request's body. */
+static enum http_relay_state handle_misread(struct http_exchange *x, enum misread verdict)
+{
+	ssize_t n;
+
+	if (verdict == MISREAD_REPEAT)
+		return send_again(x);
+	if (verdict == MISREAD_WITHHOLD)
+		return reject_head(x, "it quotes the unread body of an earlier request");
+	http_head_begin(&x->head, HTTP_RESPONSE); /* the next step parses the head again */
+	n = read_server(x);
+	if (n == -EAGAIN || n == -ENOMEM)
+		return n == -EAGAIN ? HTTP_RELAY_WAIT : HTTP_RELAY_NO_MEMORY;
+	if (n <= 0) /* the page is as complete as it will be, and has no quote */
+		x->proxy->upstream->last_body.n_tail = 0;
+	x->moved = true;
+	return HTTP_RELAY_WAIT;
+}
+
 /* Handles the complete response head in x->head. */
 static enum http_relay_state take_head(struct http_exchange *x)
 {
@@ -334,14 +342,16 @@ static enum http_relay_state take_head(struct http_exchange *x)
 		.head = x->request.method == HTTP_HEAD, .upgrade = x->proxy->asked_upgrade};
 	enum http_relay_state state;
 	struct http_reply reply;
+	enum misread verdict;
 	const char *why;
 	uint8_t *slot;
 	bool interim;
 
 	if (!http_reply_validate(&x->head, bytes, asked, &reply, &why))
 		return reject_head(x, why);
-	if (has_misread(x, reply.status))
-		return send_again(x);
+	verdict = reply.status >= 400 ? misread_judge(x, &reply) : MISREAD_NO;
+	if (verdict != MISREAD_NO)
+		return handle_misread(x, verdict);
 	if (x->asks_tunnel && !is_valid_tunnel_response(x, bytes, &reply))
 		return reject_head(x, reply.status == 101 ? "wrong Upgrade or Sec-WebSocket-Accept"
 							  : "2xx in place of 101 for a WebSocket");
@@ -452,7 +462,8 @@ static enum http_relay_state read_head(struct http_exchange *x)
 			case HTTP_HEAD_DONE:
 				return take_head(x);
 			case HTTP_HEAD_BAD:
-				return has_misread(x, 0) ? send_again(x) : HTTP_RELAY_SERVER_BAD;
+				return misread_explains_bad_head(x) ? send_again(x)
+								    : HTTP_RELAY_SERVER_BAD;
 			case HTTP_HEAD_MORE:
 				if (u->is_stream) /* another read would return the same bytes */
 					return reject_head(x, "the head is incomplete");

@@ -3,7 +3,9 @@
 import collections
 import contextlib
 import http.client
+import itertools
 import random
+import time
 
 import pytest
 
@@ -12,25 +14,46 @@ from harness.labs import apps_lab
 
 
 class Refusing(apps_lab.PathHandler):
-    """Python's http.server. /unread/STATUS leaves the body in the connection, and /read/STATUS consumes it."""
+    """Python's http.server. /unread/STATUS leaves the body in the connection, and /read/STATUS consumes it.
+
+    /error/STATUS also consumes it, and sends an error page that quotes it and closes the connection.
+    """
+
+    disable_nagle_algorithm = True
 
     def serve(self):
         _, how, status = self.path.split("/")
-        if how == "read":
-            self.read_body()
+        if how != "unread":
+            body = self.read_body()
         else:
             self.rfile.peek()  # a response before the whole body has arrived would end the connection
         self.server.ports.append(self.client_address[1])
-        self.reply(b"page", int(status))
+        if how == "error":
+            self.send_error(int(status), explain=f"{self.command} of {body.decode()}")
+        else:
+            self.reply(b"page", int(status))
 
     do_GET = do_POST = serve
+
+
+class QuotingLate(Refusing):
+    """Quotes a bad request line only in its page, which follows the head after a pause."""
+
+    def send_response(self, code, message=None):
+        super().send_response(code)
+
+    def end_headers(self):
+        super().end_headers()
+        time.sleep(0.05 if self.close_connection else 0)
 
 
 @pytest.fixture
 def bed(authority, tmp_path):
     with apps_lab.open_bed("aegislb", authority, tmp_path) as bed:
         bed.ports = bed.application(handler=Refusing).ports = []
-        bed.serve('{ host = "http://a.test"; servers = ["127.0.0.1:8080"]; health = "off"; }')
+        bed.application(8081, handler=QuotingLate).ports = bed.ports
+        bed.serve('{ host = "http://a.test"; servers = ["127.0.0.1:8080"]; health = "off"; },'
+                  '{ host = "http://late.test"; servers = ["127.0.0.1:8081"]; health = "off"; }')
         yield bed
 
 
@@ -44,12 +67,75 @@ def ask(client, path, body=None, **headers):
     return response.status, response.read()
 
 
-@pytest.mark.parametrize("status, body", [(403, "password=hunter2"), (302, '{"password": "hunter2"}')])
-def test_unread_body_reaches_no_later_request(bed, status, body):
+def test_unread_body_reaches_no_later_request(bed):
+    bodies = ["token=sesame", '{"password": "hunter2"}', "<a>sesame</a>", "sesame ", "a",
+              b"\x08se'\"\\\x00\xc3\x9f\xff"]
     with connect() as first, connect() as second:
-        for follower, follows_with in (second, None), (second, "a=b"), (first, None):
+        followers = (second, None), (second, "a=b"), (first, None)
+        cases = list(itertools.product((200, 302, 403), bodies, followers))
+        for status, body, (follower, follows_with) in cases:
             assert ask(first, f"/unread/{status}", body) == (status, b"page")
-            assert ask(follower, "/read/200", follows_with) == (200, b"page")
+            assert ask(follower, "/read/200", follows_with) == (200, b"page"), (status, body)
+    assert len(bed.ports) == 2 * len(cases)
+
+
+def test_unread_lines_reach_no_later_request(bed):
+    with connect() as first, connect() as second:
+        for body in '{\n  "token": "sesame"\n}', "token is sesame\n":
+            assert ask(first, "/unread/200", body) == (200, b"page")
+            assert ask(second, "/read/200") == (200, b"page")
+
+
+def test_post_is_not_repeated_if_only_the_page_has_the_quote(bed):
+    with connect() as first, connect() as second:
+        for body in "token=sesame", "<a b>sesame</a>":
+            for follows_with, expected in (None, 200), ("a=b", 502):
+                assert ask(first, "/unread/200", body, Host="late.test")[0] == 200
+                status, page = ask(second, "/read/200", follows_with, Host="late.test")
+                assert status == expected and b"sesame" not in page
+    assert len(bed.ports) == 6
+
+
+@pytest.mark.parametrize("host", ["a.test", "late.test"])
+def test_real_error_arrives_and_its_post_runs_once(bed, host):
+    with connect() as first, connect() as second:
+        for status, earlier in itertools.product((400, 405, 501), (200, 401)):
+            assert ask(first, f"/read/{earlier}", "a=b", Host=host)[0] == earlier
+            got, page = ask(second, f"/error/{status}", "a=b", Host=host)
+            assert got == status and b"POST of a=b" in page
+        assert len(bed.ports) == 12
+        assert ask(first, "/read/200", "a=b", Host=host)[0] == 200
+        got, page = ask(second, "/error/400", Host=host)
+        assert got == 400 and b"GET of" in page
+
+
+def test_page_that_looks_like_a_quote_repeats_no_post(bed):
+    with connect() as first, connect() as second:
+        assert ask(first, "/read/200", "a=b")[0] == 200
+        assert ask(second, "/error/501", "a=bPOST /error/501 HTTP/1.1")[0] == 502
+    assert len(bed.ports) == 2
+
+
+def test_refused_body_that_begins_like_a_request_gets_no_other_clients_headers(bed):
+    with connect() as first, connect() as second:
+        for start in "", " ":
+            assert ask(first, "/unread/401", start + "GET /read/418 HTTP/1.1\r\nX-Rest: ")[0] == 401
+            assert ask(second, "/read/200") == (200, b"page")
+
+
+def test_long_upload_succeeds_after_a_refused_body(bed):
+    with connect() as first, connect() as second:
+        assert ask(first, "/unread/401", "token=sesame")[0] == 401
+        assert ask(second, "/read/200", "x" * 40000) == (200, b"page")
+
+
+@pytest.mark.parametrize("headers", [{}, {"X-Forwarded-For": "192.0.2.1"}], ids=["direct", "cdn"])
+def test_forms_of_many_clients_share_one_connection(bed, headers):
+    requests = [(200, "a=b"), (303, "a=b"), (401, '{"a": "b"}'), (400, "a=b"), (400, None)] * 4
+    for status, body in requests:
+        with connect() as client:
+            assert ask(client, f"/read/{status}", body, **headers) == (status, b"page")
+    assert list(collections.Counter(bed.ports).values()) == [len(requests)]
 
 
 def test_form_can_be_sent_again_after_it_was_refused(bed):
@@ -66,7 +152,7 @@ def test_post_that_a_server_has_read_is_not_repeated(bed):
 
 
 @pytest.mark.parametrize("header", ["X-Forwarded-For", "X-Real-IP"])
-def test_visitors_of_a_cdn_share_no_such_connection(bed, header):
+def test_unread_body_reaches_no_other_visitor_of_a_cdn(bed, header):
     with connect() as cdn:
         assert ask(cdn, "/unread/403", "password=hunter2", **{header: "192.0.2.1"})[0] == 403
         assert ask(cdn, "/read/200", "a=b", **{header: "192.0.2.2"}) == (200, b"page")

@@ -87,6 +87,8 @@ struct http_conn {
 	struct mux *mux;		/* the streams of HTTP/2 or HTTP/3, or NULL */
 	/* An idle server connection that is authenticated as this client, or NULL. */
 	struct http_upstream *own;
+	/* An idle one on which a server has refused this client's request body, or NULL. */
+	struct http_upstream *refused;
 	/* Server connections reserved for this client by reuse = "client". */
 	struct list idle_upstreams, h2c_upstreams;
 	struct addr client, local; /* `local` is unset until needed */

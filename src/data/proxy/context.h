@@ -58,8 +58,6 @@ struct http_proxy {
 	char server_name[HOSTNAME_SIZE]; /* see server_name_follow_host() */
 };
 
-enum { PROXY_REPLAY_MAX = 16384 }; /* largest request that is kept for a retry */
-
 /* A request that the proxy handles: x->proxy. */
 struct proxy_request {
 	struct dispatch dispatch;
@@ -89,6 +87,7 @@ struct proxy_request {
 	bool has_foreign_cookie; /* the sticky cookie does not name this node */
 	bool has_failed_connect, has_timed_out;
 	bool has_claimed_slot; /* it waits beyond the queue timeout, for a stalled request to go */
+	bool is_from_proxy; /* set for a request with a body: its connection has several visitors */
 	/* For a request that a server has cut off: restart/cut_off.h */
 	bool needs_restart; /* it has been to every server */
 	bool only_connects; /* this attempt sends nothing */

@@ -33,6 +33,9 @@ static void unlink_idle(struct http_upstream *u)
 	list_del(&u->by_age);
 	if (u->owner && u->owner->own == u)
 		u->owner->own = NULL;
+	if (u->refused_client)
+		u->refused_client->refused = NULL;
+	u->refused_client = NULL;
 }
 
 static void close_with(struct http_upstream *u, void (*close)(struct link *l, struct poller *p))
@@ -98,6 +101,8 @@ void http_pool_drop_client(struct http_conn *c)
 {
 	if (c->own)
 		http_pool_close(c->own);
+	if (c->refused)
+		http_pool_close(c->refused);
 	list_for_each_safe (it, &c->idle_upstreams)
 		http_pool_close(container_of(it, struct http_upstream, of_server));
 	http2_upstream_drop_reserved(c);
@@ -254,8 +259,9 @@ static void handover_init(struct http_handover *h, uint32_t delay_ms)
  * has no other for the next request to that server. */
 static struct http_handover *choose_handover(const struct http_upstream *u, struct list *all)
 {
-	return http_pool_newest(all, u->server_id, &u->to) ? &u->proxy->pool.surplus
-							   : &u->proxy->pool.spare;
+	const struct http_upstream *other = http_pool_newest(all, u->server_id, &u->to);
+
+	return other && !other->refused_client ? &u->proxy->pool.surplus : &u->proxy->pool.spare;
 }
 
 /* Moves a connection from the shared pool to this worker. Returns false if it must be closed. The socket is
@@ -315,11 +321,14 @@ static bool is_clean(const struct http_upstream *u)
 	       (!u->link.readable || link_is_idle(&u->link));
 }
 
-/* Tests for a refused body that begins like a request. If the server has not read it, it may serve that request
- * with the next client's headers, and no error would show it. */
-static bool may_smuggle(const struct http_upstream *u)
+/* Keeps the connection for its client. It is the last choice of others, who close it instead of using it. */
+static void reserve_for_refused(struct http_upstream *u, struct http_conn *c, struct list *all)
 {
-	return u->was_refused && !u->owner && u->last_body.start != UNREAD_BODY_OTHER;
+	if (c->refused)
+		http_pool_close(c->refused);
+	c->refused = u;
+	u->refused_client = c;
+	list_add_tail(all->next, &u->of_server);
 }
 
 /* Without a handover, the connection stays with this worker. */
@@ -353,12 +362,10 @@ void http_pool_keep(struct http_upstream *u)
 	u->last_body = u->sent_body;
 	u->sent_body = (struct unread_body){0};
 	u->sent_head_bytes = 0;
-	u->was_refused = x->status >= 300 && u->last_body.has_bytes;
-	if (may_smuggle(u)) {
-		http_pool_reset(u);
-		return;
-	}
+	u->may_hold_body =
+		x->status >= 300 && x->request.body.kind != HTTP_BODY_NONE && !x->proxy->is_hop;
 	if (!is_clean(u) || is_expired(u) || proxy->loop->draining || proxy->pool.max == 0 ||
+		(u->may_hold_body && x->proxy->is_from_proxy && !u->owner) ||
 		(u->owner && u->owner->own) || !link_watch(&u->link, proxy->loop->poller, false)) {
 		http_pool_close(u);
 		return;
@@ -368,6 +375,8 @@ void http_pool_keep(struct http_upstream *u)
 	u->idle_since = loop_now(proxy->loop);
 	if (u->owner) {
 		u->owner->own = u;
+	} else if (u->may_hold_body) {
+		reserve_for_refused(u, x->conn, idle_list(proxy, u->server_id, &u->to, x));
 	} else {
 		struct list *all = idle_list(proxy, u->server_id, &u->to, x);
 
@@ -382,16 +391,19 @@ void http_pool_keep(struct http_upstream *u)
 static struct http_upstream *last_used(struct http_proxy *proxy, uint32_t server,
 	const struct endpoint *to, const struct http_exchange *x)
 {
-	struct http_upstream *u;
+	struct http_upstream *u, *shared;
 
 	if (x->conn->own && x->conn->own->server_id == server)
 		return x->conn->own;
 	if (x->proxy->binds_upstream)
 		return NULL;
+	if (x->conn->refused && http_upstream_leads_to(x->conn->refused, server, to))
+		return x->conn->refused;
 	u = http_pool_newest(idle_list(proxy, server, to, x), server, to);
-	if (u || !proxy->pool.shared || x->proxy->reuse == REUSE_CLIENT)
+	if ((u && !u->refused_client) || !proxy->pool.shared || x->proxy->reuse == REUSE_CLIENT)
 		return u;
-	return take_shared(proxy, server, to);
+	shared = take_shared(proxy, server, to);
+	return shared ? shared : u;
 }
 
 static _Atomic uint64_t *late_us(const struct http_proxy *proxy, uint32_t server)
@@ -428,13 +440,6 @@ static bool may_close_soon(const struct http_upstream *u, const struct http_exch
 		       quiet.us;
 }
 
-/* Tests for a request that is too large to be sent again, should the server misread it. */
-static bool is_long_upload(const struct http_exchange *x)
-{
-	return x->request.body.kind == HTTP_BODY_LENGTH &&
-	       x->proxy->head_bytes + x->request.body.length + HTTP_FLOW_ROOM > PROXY_REPLAY_MAX;
-}
-
 /* Closes pooled connections that have expired, or whose server has changed its address. */
 struct http_upstream *http_pool_take(struct http_proxy *proxy, uint32_t server,
 	const struct endpoint *to, bool sure, struct http_exchange *x)
@@ -450,12 +455,9 @@ struct http_upstream *http_pool_take(struct http_proxy *proxy, uint32_t server,
 			http_pool_close(u);
 			continue;
 		}
-		if (u->was_refused && !u->owner && is_long_upload(x)) {
-			http_pool_reset(u); /* which leaves no port in TIME_WAIT */
-			return NULL;
-		}
-		if (sure && (may_close_soon(u, x) ||
-				    (x->restart.is_enabled && accept_wait_replaces(u, x)))) {
+		if ((u->refused_client && u->refused_client != x->conn) ||
+			(sure && (may_close_soon(u, x) ||
+					 (x->restart.is_enabled && accept_wait_replaces(u, x))))) {
 			http_pool_close(u); /* the new connection takes its place */
 			return NULL;
 		}

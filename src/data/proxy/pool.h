@@ -15,11 +15,12 @@ struct http_upstream {
 	struct list by_age;    /* while idle: in a list by age of its worker or the shared pool */
 	struct http_proxy *proxy;
 	struct link link;
-	struct http_exchange *exchange;	 /* NULL: idle */
-	struct http_conn *owner;	 /* the client that authenticated on it, or NULL */
-	struct http_buffer *in;		 /* unconsumed input */
-	struct connect_probe *probe;	 /* unreachable.h; NULL: none */
-	struct accept_wait *accept_wait; /* restart/accept.h; NULL: none */
+	struct http_exchange *exchange;	  /* NULL: idle */
+	struct http_conn *owner;	  /* the client that authenticated on it, or NULL */
+	struct http_conn *refused_client; /* while idle with may_hold_body: its only user */
+	struct http_buffer *in;		  /* unconsumed input */
+	struct connect_probe *probe;	  /* unreachable.h; NULL: none */
+	struct accept_wait *accept_wait;  /* restart/accept.h; NULL: none */
 	struct mono idle_since;
 	struct mono reusable_until;
 	uint32_t keep_alive_ms; /* the idle timeout that the server announced last */
@@ -30,14 +31,14 @@ struct http_upstream {
 	bool is_stream;	  /* HTTP/2: `link` is unused */
 	bool connected;	  /* the server has accepted bytes, or accept_wait holds them */
 	bool reused;	  /* the connection served an earlier request */
-	bool was_refused; /* the last request had a body, and got a status of 300 or more */
+	/* The last request had a body and got a status of 300 or more, so the server may well not have read it. */
+	bool may_hold_body;
 	/* What has been sent of the current request: the start of its method, the size of its head so far, and its
 	 * body. Without a body in either request, they are not recorded. */
 	uint8_t method[8], n_method;
 	uint32_t sent_head_bytes;
 	struct unread_body sent_body;
-	struct unread_body
-		last_body; /* of the request before it, which the server may not have read */
+	struct unread_body last_body; /* of the request before it */
 };
 
 /* Idle connections are listed by server id, or with follows_host by a hash of the name. */

@@ -660,11 +660,22 @@ static bool attach(struct http_exchange *x, struct span bytes, bool is_h2c)
 	return true;
 }
 
+/* A CDN that is not listed in trusted_proxies still names its visitor. */
+static bool is_from_proxy(const struct http_exchange *x, struct span bytes)
+{
+	for (unsigned i = 0; i < x->head.n_fields; i++)
+		if (http_field_is_forwarding(http_part(bytes, x->head.fields[i].name)))
+			return true;
+	return x->conn->hop || http_origin_is_trusted(x) ||
+	       http_head_has_named(&x->head, bytes, "via");
+}
+
 bool http_proxy_begin(struct http_exchange *x, struct span bytes)
 {
 	bool ok = attach(x, bytes, proxy_uses_http2(x, proxy_backend(x), bytes));
 
 	x->proxy->dispatch.choice.is_request = true;
+	x->proxy->is_from_proxy = x->request.body.kind != HTTP_BODY_NONE && is_from_proxy(x, bytes);
 	outcome_note_page(x, bytes);
 	http_account_backend_opened(x);
 	http_sticky_read(x, bytes);

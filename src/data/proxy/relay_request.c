@@ -9,7 +9,10 @@
 #include <string.h>
 #include <sys/param.h>
 
-enum { READS_PER_SEND = 8 };
+enum {
+	REPLAY_MAX = 16384, /* largest request that is kept for a retry */
+	READS_PER_SEND = 8,
+};
 
 /* --- from the client into to_server, once that is fully sent --- */
 
@@ -34,12 +37,12 @@ static size_t body_room(const struct http_buffer *to)
 }
 
 /* Reserves room for more of the body. Keeps the sent bytes for a retry, until the request would exceed
- * PROXY_REPLAY_MAX. */
+ * REPLAY_MAX. */
 static bool reserve_for_server(struct http_exchange *x)
 {
 	size_t kept = http_buffer_held(x->proxy->to_server).n;
 
-	if (x->proxy->replayable && kept + HTTP_FLOW_ROOM <= PROXY_REPLAY_MAX)
+	if (x->proxy->replayable && kept + HTTP_FLOW_ROOM <= REPLAY_MAX)
 		return http_buffer_reserve(
 			http_relay_pool(x), &x->proxy->to_server, HTTP_FLOW_ROOM);
 	http_relay_forget_request(x);

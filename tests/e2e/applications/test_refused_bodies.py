@@ -12,11 +12,14 @@ import pytest
 from harness import lab
 from harness.labs import apps_lab
 
+NOT_ALLOWED = rb'{"detail": "Method \"POST\" not allowed.", "hint": "Not \"PUT\", \"POST\" or any other POST"}'
+
 
 class Refusing(apps_lab.PathHandler):
     """Python's http.server. /unread/STATUS leaves the body in the connection, and /read/STATUS consumes it.
 
     /error/STATUS also consumes it, and sends an error page that quotes it and closes the connection.
+    /json/STATUS sends an API's error.
     """
 
     disable_nagle_algorithm = True
@@ -31,7 +34,7 @@ class Refusing(apps_lab.PathHandler):
         if how == "error":
             self.send_error(int(status), explain=f"{self.command} of {body.decode()}")
         else:
-            self.reply(b"page", int(status))
+            self.reply(NOT_ALLOWED if how == "json" else b"page", int(status))
 
     do_GET = do_POST = serve
 
@@ -123,19 +126,28 @@ def test_refused_body_that_begins_like_a_request_gets_no_other_clients_headers(b
             assert ask(second, "/read/200") == (200, b"page")
 
 
-def test_long_upload_succeeds_after_a_refused_body(bed):
+@pytest.mark.parametrize("upload", ["x" * 40000, [b"x" * 40000]], ids=["length", "chunked"])
+def test_long_upload_succeeds_after_a_refused_body(bed, upload):
     with connect() as first, connect() as second:
-        assert ask(first, "/unread/401", "token=sesame")[0] == 401
-        assert ask(second, "/read/200", "x" * 40000) == (200, b"page")
+        assert ask(first, "/unread/302", "token=sesame")[0] == 302
+        assert ask(second, "/read/200", upload) == (200, b"page")
 
 
 @pytest.mark.parametrize("headers", [{}, {"X-Forwarded-For": "192.0.2.1"}], ids=["direct", "cdn"])
 def test_forms_of_many_clients_share_one_connection(bed, headers):
-    requests = [(200, "a=b"), (303, "a=b"), (401, '{"a": "b"}'), (400, "a=b"), (400, None)] * 4
+    requests = [(200, "a=b"), (201, '{"a": "b"}'), (400, None)] * 4
     for status, body in requests:
         with connect() as client:
             assert ask(client, f"/read/{status}", body, **headers) == (status, b"page")
     assert list(collections.Counter(bed.ports).values()) == [len(requests)]
+
+
+def test_real_error_that_names_the_method_is_no_quote(bed):
+    with connect() as first, connect() as second:
+        for body in '{\n  "a": "b"\n}', "{}", " ":
+            assert ask(first, "/read/200", body)[0] == 200
+            assert ask(second, "/json/405", "a=b") == (405, NOT_ALLOWED)
+    assert len(bed.ports) == 6
 
 
 def test_form_can_be_sent_again_after_it_was_refused(bed):

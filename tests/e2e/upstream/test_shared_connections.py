@@ -192,7 +192,8 @@ def test_connections_that_move_under_load_carry_every_request(site, scheme):
 
 
 @pytest.mark.parametrize("backend, request_", [
-    ('reuse = "client";', {}), ("", {"headers": {"Authorization": "NTLM abcd"}})], ids=["reuse", "login"])
+    ('reuse = "client";', {}), ("", {"headers": {"Authorization": "NTLM abcd"}}),
+    ("", {"method": "POST", "headers": {"X-Status": "403"}})], ids=["reuse", "login", "refused_body"])
 def test_connection_of_one_client_serves_no_other(site, backend, request_):
     start(site, backend=backend)
     with connect() as owner:
@@ -201,11 +202,6 @@ def test_connection_of_one_client_serves_no_other(site, backend, request_):
         assert send(owner, **request_) == 0
         settle(site)
         assert 0 not in visits(site)
-
-
-def test_connection_of_a_refused_body_serves_the_clients_of_all_workers(site):
-    start(site)
-    assert visits(site, method="POST", headers={"X-Status": "403"}) == [0] * CLIENTS
 
 
 def test_login_does_not_take_a_shared_connection(site):

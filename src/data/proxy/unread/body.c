@@ -8,43 +8,42 @@ enum { ESCAPE_MAX = 6 }; /* as in "&quot;" and "\u0022" */
 
 _Static_assert(UNREAD_BODY_TAIL *ESCAPE_MAX < 64, "each distance has a bit in ends_with_tail()");
 
-static bool is_capital(uint8_t c)
-{
-	return c >= 'A' && c <= 'Z';
-}
-
 static bool is_plain(uint8_t c)
 {
-	return is_capital(c) || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
+	return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
 }
 
-/* Python also splits a request line at some control characters, and at the white space of Latin-1. */
-static bool is_blank(uint8_t c)
+/* Tests for a byte that HTML, JSON or a string literal may escape. */
+static bool is_special(uint8_t c)
 {
-	return c <= ' ' || c == 0x85 || c == 0xa0;
+	return c < ' ' || c > '~' || strchr("\"&'/<>\\", c);
 }
 
-static enum unread_body_start next_start(enum unread_body_start start, uint8_t c)
+/* A server skips white space before a request line. */
+static struct span skip_blanks(struct span bytes)
 {
-	if (is_capital(c))
-		return UNREAD_BODY_METHOD;
-	if (!is_blank(c))
-		return UNREAD_BODY_OTHER;
-	return start == UNREAD_BODY_METHOD ? UNREAD_BODY_REQUEST : UNREAD_BODY_BLANK;
+	while (bytes.n > 0 && bytes.p[0] <= ' ')
+		bytes = span_of(bytes.p + 1, bytes.n - 1);
+	return bytes;
 }
 
 void unread_body_add(struct unread_body *b, struct span bytes)
 {
 	b->has_bytes |= bytes.n > 0;
-	for (size_t i = 0; i < bytes.n && b->start < UNREAD_BODY_REQUEST; i++)
-		b->start = (uint8_t)next_start(b->start, bytes.p[i]);
+	if (b->has_line)
+		return;
+	if (b->n_tail == 0)
+		bytes = skip_blanks(bytes);
+	if (bytes.n > 0 && memchr(bytes.p, '\n', bytes.n)) {
+		b->has_line = true;
+		b->n_tail = 0;
+		return;
+	}
 	for (size_t i = bytes.n > UNREAD_BODY_TAIL ? bytes.n - UNREAD_BODY_TAIL : 0; i < bytes.n;
 		i++) {
 		if (b->n_tail == UNREAD_BODY_TAIL)
 			memmove(b->tail, b->tail + 1, --b->n_tail);
 		b->tail[b->n_tail++] = bytes.p[i];
-		if (bytes.p[i] == '\n')
-			b->n_tail = 0;
 	}
 }
 
@@ -53,7 +52,9 @@ static bool stands_for(const uint8_t *at, size_t n, uint8_t c)
 {
 	if (n == 1)
 		return *at == c;
-	return !is_plain(c) && (*at == '\\' || *at == '&' || *at == '%');
+	if (*at == '%')
+		return n == strlen("%22") && !is_plain(c);
+	return (*at == '\\' || *at == '&') && is_special(c);
 }
 
 /* Compares backwards. A bit in `matched` is a distance from the end of the text that the bytes so far can have. */

@@ -8,20 +8,13 @@
 
 enum { UNREAD_BODY_TAIL = 8 };
 
-/* How a server would read the start of the body. */
-enum unread_body_start {
-	UNREAD_BODY_BLANK,   /* only white space so far */
-	UNREAD_BODY_METHOD,  /* only capital letters after that */
-	UNREAD_BODY_REQUEST, /* white space after those, as in a request line */
-	UNREAD_BODY_OTHER,
-};
-
 /* Starts zeroed. */
 struct unread_body {
-	uint8_t tail[UNREAD_BODY_TAIL]; /* the end of the body's last line */
+	uint8_t tail
+		[UNREAD_BODY_TAIL]; /* the end of the body; empty if no page can quote it before a method */
 	uint8_t n_tail;
-	uint8_t start; /* enum unread_body_start */
 	bool has_bytes;
+	bool has_line; /* a server would reject this first line by itself */
 };
 
 /* Notes the next bytes of the body, as they were sent to the server. */

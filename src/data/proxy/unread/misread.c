@@ -53,8 +53,8 @@ enum misread misread_judge(const struct http_exchange *x, const struct http_repl
 
 	if (!u->last_body.has_bytes || !may_reject_request_line(reply->status))
 		return MISREAD_NO;
-	/* A server closes after a bad request line. An error that keeps the connection must not cost it. */
-	if (!reply->keeps_alive && is_harmless_twice(x))
+	/* A server closes after a bad request line. An error that keeps a shared connection must not cost it. */
+	if ((u->may_hold_body || !reply->keeps_alive) && is_harmless_twice(x))
 		return MISREAD_REPEAT;
 	quote = unread_body_find(&u->last_body, span_of(u->method, u->n_method), response);
 	if (!quote)

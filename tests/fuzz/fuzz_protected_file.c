@@ -16,6 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 		BUG_ON(!config_name(m.name) || announcement_count_hosts(announcement) < 0);
 		BUG_ON(protected_members_set(&all, &m, announcement));
+		BUG_ON(protected_member_record(&m).n > m.n_addresses);
 		protected_members_remove(&all, 0);
 	}
 	return 0;

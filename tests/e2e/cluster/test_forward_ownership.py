@@ -36,9 +36,9 @@ def drain(lab, node, host=A):
     lab.settle()
 
 
-def result_of(lab, path="/"):
+def result_of(lab, path="/", host=A):
     with contextlib.suppress(OSError, http.client.HTTPException):
-        return lab.get(A, path).result
+        return lab.get(host, path).result
 
 
 def await_explanation(node, url, text):
@@ -117,6 +117,31 @@ def test_restarted_node_remembers_the_routes_of_a_stopped_one(labs, layout):
     assert lab.get(A, "/api", body=b"x").status == 503
     front.ask(f"forget {api.name}")
     wait_until(lambda: result_of(lab, "/api") == front.name, 30, "the route to go")
+
+
+def test_wildcard_does_not_get_the_host_of_a_stopped_node_after_all_others_restart(labs):
+    lab = start_with(labs("tiers", quic=""), [route("*.aegisagent.ai", to=B)], [route(A, 'allow = ["192.0.2.0/24"];')])
+    wildcard, protecting = lab.nodes
+
+    def runs_alone():
+        return wildcard.serving("*.aegisagent.ai") and [
+            member["name"] for member in wildcard.cluster()["members"] if member["state"] == "alive"] == [wildcard.name]
+
+    assert result_of(lab) == 403
+    protecting.end()
+    # The node first outlives its balancer, and then runs without having heard from it.
+    lab.balancer.end()
+    wait_until(runs_alone, 30, "the node to run alone")
+    for _ in range(2):
+        wildcard.end()
+        wildcard.start()
+        wait_until(runs_alone, 30, "the node to run alone")
+    lab.balancer.start()
+    await_explanation(wildcard, A, f"not to {protecting.name} (web): it is down")
+    wait_until(lambda: result_of(lab, host=B) == wildcard.name, 60, "the wildcard's other hosts")
+    assert wait_until(lambda: result_of(lab), 60, "a response") == 503
+    wildcard.ask(f"forget {protecting.name}")
+    wait_until(lambda: result_of(lab) == wildcard.name, 30, "the route to go")
 
 
 def test_route_that_both_nodes_had_can_be_removed_while_both_are_stopped(labs):

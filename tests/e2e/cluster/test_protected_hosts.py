@@ -101,6 +101,18 @@ def test_protection_outlasts_failures_and_ends_with_its_route(lab):
     wait_until(lambda: not refused(second) and status(second, "app.zone") == 200, TIMEOUT, "the container's route")
 
 
+def test_saved_protection_outlasts_a_downgrade(lab, monkeypatch):
+    first, second = lab.nodes
+    lab.start([ZONE + AUTH + lab.servers], [])
+    second.container("app.zone", {"": []})
+    lab.await_containers()
+    for member in first, second, lab.balancer:
+        member.stop()
+    monkeypatch.setattr(mtls_lab, "AEGISLB", str(release.built_tree() / "aegislb"))
+    second.start([])
+    wait_until(lambda: refused(second) == {"app.zone"}, TIMEOUT, "the saved protection")
+
+
 @pytest.mark.parametrize("old", ["balancer", "first", "second"])
 def test_protection_works_beside_a_released_node(lab, monkeypatch, old):
     running, released = mtls_lab.Daemon.running, str(release.built_tree() / "aegislb")

@@ -288,13 +288,15 @@ const struct forwarding *announcements_build_forwarding(
 				cluster_record(cl, m->id, CLUSTER_RECORD_ADDRESSES),
 				announcements_of(s, m));
 	}
-	/* Members that have been down since before this node's start */
+	/* Members that have been down since before this node's start. Their addresses show which of a
+	 * balancer's servers they are. */
 	for (size_t i = 0; i < last->n && n < FORWARDING_NODES_MAX; i++)
 		if (!is_listed(all, n, last->at[i].id))
 			all[n++] = (struct forwarding_member){.id = last->at[i].id,
 				.name = last->at[i].name,
+				.addr = protected_member_addr(&last->at[i]),
 				.is_dead = true,
-				.addresses = span_str(""),
+				.addresses = protected_member_record(&last->at[i]),
 				.announcement = span_of(last->at[i].bytes, last->at[i].n_bytes)};
 	load_keys(&s->deps, &keys);
 	f = forwarding_new(a, all, n, &keys, s->deps.process->generation);
@@ -311,8 +313,11 @@ struct forwarding_member announcements_forwarding_member(const struct announceme
 
 	/* A restart withdraws the announcement. Less specific routes must not stand in meanwhile. */
 	for (size_t i = 0; is_outdated && i < last->n; i++)
-		if (last->at[i].id == m->id)
+		if (last->at[i].id == m->id) {
 			announcement = span_of(last->at[i].bytes, last->at[i].n_bytes);
+			addresses =
+				addresses.n > 0 ? addresses : protected_member_record(&last->at[i]);
+		}
 	/* A node that has run `leave` does not return, so its routes must not hold any request. */
 	if (known && !known->self && !cluster_is_live(known) && known->flags & CLUSTER_FLAG_REMOVED)
 		announcement = span_str("");

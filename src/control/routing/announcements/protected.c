@@ -26,7 +26,7 @@ struct protected_hosts {
 	struct event *expiry; /* of the saved members */
 	struct arena *arena;
 	const struct protected_routes *claims;
-	uint64_t digest, saved_digest; /* of the other members' claims */
+	uint64_t digest, saved_digest; /* of the other members' claims and addresses */
 	bool is_stale;
 };
 
@@ -121,7 +121,9 @@ static void build(void *arg)
 			struct protected_source source = source_of(b->arena, m->name, &l);
 
 			protected_routes_add(b->claims, &source);
-			b->digest += m->is_self ? 0 : digest_of(&source);
+			b->digest += m->is_self ? 0
+						: mix(digest_of(&source),
+							  span_of(m->addresses, m->n_addresses));
 		}
 }
 
@@ -173,6 +175,8 @@ static void read_members(struct protected_hosts *p)
 		snprintf(next.name, sizeof(next.name), "%s", m->name);
 		p->is_stale |=
 			protected_members_set(all, &next, announcements_of(p->announcements, m));
+		p->is_stale |= protected_members_set_addresses(
+			all, m->id, &m->addr, cluster_record(cl, m->id, CLUSTER_RECORD_ADDRESSES));
 	}
 }
 
@@ -217,10 +221,39 @@ bool protected_update(struct protected_hosts *p)
 	return (p->claims || needs_claims(config_of(p))) && p->is_stale && rebuild(p);
 }
 
+static bool is_balancer(const struct protected_member *m)
+{
+	struct wire_reader r = announcement_open(span_of(m->bytes, m->n_bytes));
+	struct announced_listener l;
+
+	while (announcement_next_listener(&r, &l))
+		if (announcement_part(&l, ANNOUNCED_PART_PASSTHROUGH).n > 0)
+			return true;
+	return false;
+}
+
+/* Only a running balancer shows which nodes stand behind it. Without it, no route seems to be contested. */
+static bool misses_balancer(const struct protected_hosts *p)
+{
+	const struct protected_members *all = &p->members;
+
+	for (const struct protected_member *m = all->at; m < all->at + all->n; m++) {
+		const struct cluster_member *now =
+			cluster_find(p->announcements->deps.cluster, m->id);
+
+		if (!m->is_self &&
+			!(cluster_is_live(now) && announcements_of(p->announcements, now).n > 0) &&
+			is_balancer(m))
+			return true;
+	}
+	return false;
+}
+
 void protected_save(struct protected_hosts *p, bool is_contested)
 {
 	static const struct protected_members none;
-	bool is_needed = is_contested || config_of(p)->discovery.socket;
+	bool is_needed = is_contested || config_of(p)->discovery.socket ||
+			 (p->saved_digest != 0 && misses_balancer(p));
 	uint64_t digest;
 
 	if (is_contested && !p->claims)

@@ -21,7 +21,8 @@ void protected_free(struct protected_hosts *p);
 bool protected_update(struct protected_hosts *p);
 
 /* Saves the announcements on a node with discovery, or if another member's route takes requests from one of
- * this node's. Nodes with equal routes save none, so an edit while both are stopped has its full effect. */
+ * this node's. Nodes with equal routes save none, so an edit while both are stopped has its full effect.
+ * Saved announcements stay while a balancer is down. */
 void protected_save(struct protected_hosts *p, bool is_contested);
 
 /* Returns the last announcement of each member, which outlasts a restart of either node. */

@@ -5,6 +5,9 @@
 #include "http/bytes.h"
 #include "http/path.h"
 
+/* Generated tokens have at least this length, and values such as code=DE or sort_key=name stay below it. */
+enum { LONG_VALUE_BYTES = 16 };
+
 bool http_next_parameter(struct span *query, struct span *ret_name, struct span *ret_value)
 {
 	if (query->n == 0)
@@ -33,7 +36,7 @@ struct span http_query_decode(struct span text, uint8_t *out)
 	return span_of(out, n);
 }
 
-static bool holds_credential(struct span name)
+static bool is_credential_name(struct span name)
 {
 	static const char *const names[] = {"token", "access_token", "api_key", "apikey",
 		"password", "secret", "client_secret"};
@@ -44,21 +47,53 @@ static bool holds_credential(struct span name)
 	return false;
 }
 
-struct span http_query_mask(struct span target, uint8_t *out)
+static bool ends_with(struct span name, const char *end)
+{
+	size_t n = strlen(end);
+
+	return name.n >= n && http_is(span_of(span_end(name) - n, n), end);
+}
+
+/* A closing bracket does not count, because PHP and Rails write user[token]. */
+static bool ends_like_credential(struct span name)
+{
+	static const char *const words[] = {"auth", "code", "credential", "hmac", "jwt", "key",
+		"pass", "passwd", "password", "pwd", "secret", "sessid", "session", "session_id",
+		"sessionid", "sig", "signature", "ticket", "token"};
+
+	if (ends_with(name, "]"))
+		name.n--;
+	else if (ends_with(name, "%5d"))
+		name.n -= strlen("%5d");
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+		if (ends_with(name, words[i]))
+			return true;
+	return false;
+}
+
+struct span http_query_mask(struct span target, size_t cut_at, uint8_t *out)
 {
 	struct wire_writer w = wire_write(out, HTTP_MASKED_SIZE(target.n));
-	struct span query = target, name, value;
+	struct span query = target, name, rest;
 	const uint8_t *uncopied = target.p;
 
 	if (target.n > 0)
 		http_take_until(&query, '?');
-	while (http_next_parameter(&query, &name, &value))
-		if (value.n > 0 && value.p[0] != ' ' && holds_credential(name)) {
-			wire_put_bytes(&w, span_of(uncopied, (size_t)(value.p - uncopied)));
-			wire_put_text(&w, REDACTED);
-			/* A request line continues after the target. */
-			uncopied = span_end(http_take_until(&value, ' '));
-		}
+	while (http_next_parameter(&query, &name, &rest)) {
+		/* A request line continues after the target. */
+		struct span value = rest.n > 0 ? http_take_until(&rest, ' ') : rest;
+		bool may_be_long;
+
+		if (value.n == 0)
+			continue;
+		may_be_long = value.n >= LONG_VALUE_BYTES ||
+			      (target.n == cut_at && span_end(value) == span_end(target));
+		if (!is_credential_name(name) && !(may_be_long && ends_like_credential(name)))
+			continue;
+		wire_put_bytes(&w, span_of(uncopied, (size_t)(value.p - uncopied)));
+		wire_put_text(&w, REDACTED);
+		uncopied = span_end(value);
+	}
 	if (uncopied == target.p)
 		return target;
 	wire_put_bytes(&w, span_of(uncopied, (size_t)(span_end(target) - uncopied)));

@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint8_t *out = malloc(HTTP_MASKED_SIZE(size) + 1);
 
 	BUG_ON(!out);
-	BUG_ON(http_query_mask(query, out).n > HTTP_MASKED_SIZE(size));
+	BUG_ON(http_query_mask(query, size, out).n > HTTP_MASKED_SIZE(size));
 	while (http_next_parameter(&query, &name, &value)) {
 		BUG_ON(name.p < data || span_end(value) > data + size);
 		BUG_ON(memchr(name.p, '=', name.n) || memchr(value.p, '&', value.n));

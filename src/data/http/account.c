@@ -404,7 +404,8 @@ static void keep_refusal(struct http_exchange *x)
 	uint8_t masked[HTTP_MASKED_SIZE(sizeof(e.bytes))];
 
 	memcpy(e.name, x->log.bytes, n_name);
-	bytes = http_query_mask(span_of(bytes.p, MIN(bytes.n, sizeof(e.bytes))), masked);
+	bytes = http_query_mask(
+		span_of(bytes.p, MIN(bytes.n, sizeof(e.bytes))), sizeof(e.bytes), masked);
 	e.n_bytes = (uint8_t)MIN(bytes.n, sizeof(e.bytes));
 	if (bytes.n > 0)
 		memcpy(e.bytes, bytes.p, e.n_bytes);

@@ -114,7 +114,8 @@ def test_slash_redirect_gets_the_visitors_origin(bed):
 
 def test_credentials_in_the_query_are_masked(bed):
     secret = "token=s3&access_token=s3cr3t&api_key=s3cr3t&apiKey=s3cr3t&password=s3cr3t&secret=s3cr3t&client_secret=s3"
-    kept = "page_token=2&tokens=3&q=token&password="
+    secret += "".join(f"&{name}=s3{'x' * 18}" for name in ("X-Plex-Token", "authSig", "X-Amz-Signature", "key"))
+    kept = f"page_token=2&tokens=3&q=token&password=&keyword={'x' * 20}&code=DE"
     bed.application(9000)
     bed.serve(site(port=9000))
     with socket.socket(socket.AF_UNIX) as tracer, tracer.makefile() as trace:

@@ -68,7 +68,7 @@ static void put_request(
 	}
 	put_escaped(out, t->method, " ", FIELD_BYTES);
 	textbuf_char(out, ' ');
-	put_escaped(out, http_query_mask(t->path, masked), " ", PATH_BYTES);
+	put_escaped(out, http_query_mask(t->path, ACCESS_PATH_MAX, masked), " ", PATH_BYTES);
 	textbuf_str(out, " HTTP/");
 	textbuf_str(out, access_version_name(r));
 }
@@ -104,7 +104,7 @@ bool access_combined_format(struct textbuf *out, const struct access_record *r)
 	textbuf_char(out, ' ');
 	textbuf_u64(out, r->bytes_out);
 	textbuf_str(out, " \"");
-	put_escaped(out, http_query_mask(t.referer, masked), " ", FIELD_BYTES);
+	put_escaped(out, http_query_mask(t.referer, ACCESS_REFERER_MAX, masked), " ", FIELD_BYTES);
 	textbuf_str(out, "\" \"");
 	/* Only this field keeps its spaces. With "=" too, it could imitate the event by which fail2ban bans an address,
 	 * in a journal that has both logs. */

@@ -164,7 +164,7 @@ static void write_http(
 	field_number(w, "status", r->status);
 	field_text(w, "version", access_version_name(r));
 	field_client_text(w, "method", t->method);
-	field_client_text(w, "path", http_query_mask(t->path, masked));
+	field_client_text(w, "path", http_query_mask(t->path, ACCESS_PATH_MAX, masked));
 	field_client_text(w, "agent", t->agent);
 }
 
@@ -217,7 +217,7 @@ static void write_record(struct writer *w, const struct access_record *r)
 	if (r->restart_wait_ms > 0)
 		field_number(w, "restart_wait_ms", r->restart_wait_ms);
 	field_if_any(w, "user", t.user);
-	field_if_any(w, "referer", http_query_mask(t.referer, masked));
+	field_if_any(w, "referer", http_query_mask(t.referer, ACCESS_REFERER_MAX, masked));
 	field_if_any(w, "request_id", t.request_id);
 }
 

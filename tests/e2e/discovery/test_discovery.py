@@ -117,6 +117,33 @@ def test_a_route_that_overrides_the_guard_of_a_label_is_reported(node, docker):
         assert node.ctl("reload").returncode == 0 and not node.problems("guard_overridden")
 
 
+def test_a_published_port_that_bypasses_an_access_rule_is_reported(node, docker):
+    def come(name, middleware, *addresses, port=80):
+        docker.come(name, 80, **{f"http__routers__{name}__rule": f"Host(`{name}.example`)",
+                                 f"http__routers__{name}__middlewares": middleware},
+                    http__middlewares__vpn__ipallowlist__sourcerange="100.64.0.0/10")
+        docker.containers[name]["Ports"] += [
+            {"IP": ip, "PrivatePort": port, "PublicPort": 8000 + len(name), "Type": "tcp"} for ip in addresses]
+    node.conf.write_text(node.conf.read_text() + """middleware = ( { name = "zip"; compress = true; },
+        { name = "sso"; forward_auth = { url = "http://127.0.0.1:9/"; }; } );""")
+    come("all", "vpn", "0.0.0.0", "::")
+    come("login", "sso@file", "127.0.0.1", "::")
+    come("public", "vpn", "203.0.113.5")
+    come("private", "vpn", "127.0.0.1", "::1", "10.0.0.2", "100.64.0.1")
+    come("open", "zip@file", "0.0.0.0")
+    come("other", "vpn", "0.0.0.0", port=81)
+    node.begin()
+    node.wait("all.example", 403)
+    found = node.problems("container_exposed")
+    assert sorted(found) == ["all", "login", "public"] and "published on 203.0.113.5," in found["public"]["text"]
+    assert (found["all"]["severity"], found["all"]["text"]) == ("warning", (
+        "port 8003 is published on all addresses, so clients can bypass the login or address list; "
+        'in Compose, write ports: ["127.0.0.1:8003:80"]'))
+    docker.come("all", 80, http__routers__all__rule="Host(`all.example`)", http__routers__all__middlewares="vpn",
+                http__middlewares__vpn__ipallowlist__sourcerange="100.64.0.0/10")
+    wait_until(lambda: sorted(node.problems("container_exposed")) == ["login", "public"])
+
+
 def test_labels_harm_nobody_but_who_wrote_them(node, docker):
     port = node.page("good")
     docker.come("a", port, http__routers__r__rule='Host(`a.example"; }; }; evil = { x = "`)')

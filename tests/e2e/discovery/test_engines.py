@@ -102,6 +102,19 @@ def test_a_label_with_the_published_port_is_diagnosed(node, engine):
         engine.cli("rm", "--force", "mixed")
 
 
+def test_a_published_port_behind_an_access_rule_is_reported(node, engine):
+    rule = {"traefik.http.routers.leaky.middlewares": "lan",
+            "traefik.http.middlewares.lan.ipallowlist.sourcerange": "10.0.0.0/8"}
+    engine.run("leaky", on_port("leaky", 8080) | rule, "--publish=8009:8080", port=8080)
+    try:
+        node.begin()
+        node.wait("leaky.test", 403)
+        [(name, problem)] = node.problems("container_exposed").items()
+        assert name == "leaky" and problem["text"].endswith('ports: ["127.0.0.1:8009:8080"]')
+    finally:
+        engine.cli("rm", "--force", "leaky")
+
+
 @needs_traefik
 def test_traefik_serves_the_same_containers(node, engine):
     """Traefik does not use published ports, so it cannot reach a rootless container. It forgets a sick one."""

@@ -49,7 +49,8 @@ struct containers_server {
 	const char *host; /* the Host header with passHostHeader=false */
 	int64_t weight;
 	struct failure_clue clue; /* in case it refuses connections; not part of `text` */
-	bool can_wait;		  /* an HTTP server of a container with restart_wait */
+	const char *bypass; /* advice if its port is published to everyone, or NULL; see bypass.h */
+	bool can_wait;	    /* an HTTP server of a container with restart_wait */
 	bool disabled;
 };
 

@@ -1,5 +1,6 @@
 #include "control/routing/discovery/containers_servers.h"
 
+#include "control/routing/discovery/bypass.h"
 #include "control/routing/discovery/names.h"
 #include "control/routing/discovery/ports.h"
 #include "http/bytes.h"
@@ -249,6 +250,16 @@ static struct failure_clue port_clue(
 	return ports_clue(label ? network_owner(r, c) : c->json, label);
 }
 
+/* A rootless container must stay published where this process reaches it. */
+static const char *bypass_of(struct scan *r, const struct container *c, int64_t port)
+{
+	const json_t *owner = network_owner(r, c);
+
+	return bypass_describe(r->arena, owner, (uint16_t)port,
+		is_rootless(owner) && !text_eq(r->host, "127.0.0.1") ? "PRIVATE_ADDRESS"
+								     : "127.0.0.1");
+}
+
 /* Sets s->backend, or leaves a note. */
 static void add_server(
 	struct scan *r, struct container *c, struct service *s, struct traefik_object o)
@@ -262,6 +273,7 @@ static void add_server(
 	int64_t weight = traefik_number(&o, "loadbalancer.server.weight", 1);
 	struct names_targets named;
 	bool is_named = url.address && names_resolve(r, c, &o, "loadbalancer.server.url", &named);
+	bool is_container = is_named || !has_url;
 	struct container *target = is_named ? named.all[0] : c;
 	struct containers_backend backend =
 		read_backend(r, &o, s, url.scheme, is_named ? named.host : NULL);
@@ -274,8 +286,9 @@ static void add_server(
 	if (!config_name(backend.name))
 		traefik_reject(&o, "loadbalancer",
 			"a service name of at most 56 letters, digits, '-', '_' and ':'");
-	if (scan_why(r, c, &o) || ((is_named || !url.address) &&
-					  !locate(r, target, is_named ? named.port : port, &url)))
+	if (is_named)
+		port = named.port;
+	if (scan_why(r, c, &o) || (is_container && !locate(r, target, port, &url)))
 		return;
 	if (!reserve_server(r, c, strlen(backend.keys) + strlen(url.address)))
 		return;
@@ -290,6 +303,7 @@ static void add_server(
 			.host = url.authority,
 			.can_wait = !s->is_tcp && c->restart_wait_ms > 0,
 			.clue = has_url ? failure_clue(CLUE_LABEL_URL, "") : port_clue(r, c, &o),
+			.bypass = is_container ? bypass_of(r, target, port) : NULL,
 		};
 }
 

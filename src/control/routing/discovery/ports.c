@@ -38,22 +38,37 @@ uint16_t ports_published_as(const json_t *container, uint16_t port)
 	return 0;
 }
 
-bool ports_find_published(const json_t *container, uint16_t port, struct addr *ret)
+static bool find_published(
+	const json_t *container, uint16_t port, bool only_public, struct addr *ret)
 {
 	const json_t *ports = json_object_get(container, "Ports");
 
 	for (size_t i = 0; i < json_array_size(ports); i++) {
 		const json_t *entry = json_array_get(ports, i);
+		struct addr a;
 
 		if (!tcp_port(entry, "PublicPort") ||
 			(port && tcp_port(entry, "PrivatePort") != port))
 			continue;
-		if (!addr_parse_ip(json_text_of(entry, "IP"), ret))
-			addr_parse_ip("0.0.0.0", ret);
-		ret->port = tcp_port(entry, "PublicPort");
+		if (!addr_parse_ip(json_text_of(entry, "IP"), &a))
+			addr_parse_ip("0.0.0.0", &a);
+		if (only_public && addr_is_private(&a))
+			continue;
+		a.port = tcp_port(entry, "PublicPort");
+		*ret = a;
 		return true;
 	}
 	return false;
+}
+
+bool ports_find_published(const json_t *container, uint16_t port, struct addr *ret)
+{
+	return find_published(container, port, false, ret);
+}
+
+bool ports_find_public(const json_t *container, uint16_t port, struct addr *ret)
+{
+	return find_published(container, port, true, ret);
 }
 
 static struct failure_clue list_exposed(const json_t *container, const char *name)

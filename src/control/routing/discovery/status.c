@@ -4,6 +4,7 @@
 #include "config/access/table.h"
 #include "config/discovered/discovery.h"
 #include "control/backends/servers/outage_events.h"
+#include "control/routing/discovery/bypass.h"
 #include "control/routing/discovery/hints.h"
 #include "control/routing/discovery/outages.h"
 #include "control/routing/discovery/show.h"
@@ -216,6 +217,7 @@ void discovery_report_problems(
 	if (d->table.known) {
 		outages_report(d->table.known, servers, mono_now(), list);
 		hints_report(d->table.known, d->config, servers, list);
+		bypass_report(d->table.known, d->config, list);
 		if (!discovery_needs_reload(d) && !d->config->discovery.limit)
 			hints_report_refused(d->table.known, d->config, list);
 	}

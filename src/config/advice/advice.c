@@ -366,6 +366,7 @@ void config_advise(
 
 	if (config_forgotten_cluster(c, advice))
 		config_warning_unlisted(r, root, "%s", advice);
+	advise_wide_networks(r, root);
 	/* A file without cluster.bind suits every node, including the one that it names as a peer. */
 	if (cluster && config_setting_get_member(cluster, "bind")) {
 		warn_foreign_bind(r, cluster);

@@ -14,6 +14,9 @@ void advise_placeholders(struct config_reader *r, const config_setting_t *s);
 /* Warns if `deny` of a route, a listener or a named middleware defeats its `allow`. */
 void advise_access_lists(struct config_reader *r, const config_setting_t *s);
 
+/* Warns about networks such as 172.0.0.0/8 in all lists that grant access, at any depth below `s`. */
+void advise_wide_networks(struct config_reader *r, const config_setting_t *s);
+
 /* Warns if an HTTP route redirects to a URL that comes back to it. */
 void advise_redirect(struct config_reader *r, const config_setting_t *s,
 	const struct config_listener *l, const struct config_route *route);

@@ -225,3 +225,37 @@ Test(config_advice, quic_passthrough_does_not_use_source_addresses)
 		"t.conf:1: listeners[0].quic: backend \"b\" has source addresses, which only TCP "
 		"uses; the kernel chooses the source for QUIC");
 }
+
+#define WIDE(place, found, use, meant)                                                             \
+	"t.conf:" place ": \"" found "\" includes public addresses; for only " use                 \
+	" addresses, write \"" meant "\""
+
+Test(config_advice, network_around_a_private_one_gets_a_warning)
+{
+	expect_route_warnings("{ backend = \"b\"; allow = [\"10.0.0.0/8\", \"100.0.0.0/8\"]; }",
+		WIDE("2: listeners[0].routes[1].allow[1]", "100.0.0.0/8", "Tailscale's",
+			"100.64.0.0/10"));
+	expect_route_warnings("{ backend = \"b\"; allow = \"192.168.0.0/15\"; }",
+		WIDE("2: listeners[0].routes[1].allow", "192.168.0.0/15", "the private",
+			"192.168.0.0/16"));
+	expect_warnings("\"*:80\"", "{ backend = \"b\"; }", "trusted_proxies = [\"172.0.0.0/8\"];",
+		WIDE("1: listeners[0].trusted_proxies[0]", "172.0.0.0/8", "the private",
+			"172.16.0.0/12"));
+}
+
+Test(config_advice, wide_network_of_a_site_gets_one_warning)
+{
+	case_warnings("sites = ( { host = \"http://a.example\"; servers = [\"10.0.0.1:80\"]; "
+		      "match = { client = [\"192.0.0.0/8\"]; }; paths = ( { path = \"/a\"; "
+		      "max_body = 1; } ); } );",
+		WIDE("1: sites[0].match.client[0]", "192.0.0.0/8", "the private",
+			"192.168.0.0/16"));
+}
+
+Test(config_advice, private_public_or_denied_network_gets_no_warning)
+{
+	expect_route_warnings(
+		"{ backend = \"b\"; deny = [\"172.0.0.0/8\"]; allow = [\"100.64.0.0/10\", "
+		"\"192.168.1.0/24\", \"100.0.0.0/10\", \"128.0.0.0/1\", \"6400::/8\"]; }",
+		"");
+}

@@ -2,8 +2,8 @@
 
 #include "files/site.h"
 
-#include "base/textfile.h"
 #include "files/media_types.h"
+#include "files/php.h"
 #include "files/protocol.h"
 #include "http/bytes.h"
 
@@ -44,21 +44,6 @@ static void refuse(struct exchange *x, enum files_cause cause)
 
 /* --- files --- */
 
-/* Such a file often has a database's password, and editors leave copies such as wp-config.php.bak. */
-static bool is_php_source(const char *path, int fd)
-{
-	uint8_t buf[16];
-	struct span start;
-	ssize_t n;
-
-	if (!strcasestr(strrchr(path, '/'), ".php"))
-		return false;
-	n = pread(fd, buf, sizeof(buf), 0);
-	start = textfile_skip_bom(span_of(buf, n > 0 ? (size_t)n : 0));
-	return n < 0 ||
-	       (start.n >= strlen("<?php") && http_is(span_of(start.p, strlen("<?php")), "<?php"));
-}
-
 /* Returns FILES_CAUSE_NONE if the response has taken the entry's descriptor. */
 static enum files_cause send_file(
 	struct exchange *x, const struct files_entry *e, uint64_t max_age_s)
@@ -68,7 +53,7 @@ static enum files_cause send_file(
 	struct files_content c = {.entry = e, .type = type.name, .max_age_s = max_age_s};
 	const char *tag = NULL;
 
-	if (!(q->may & FILES_MAY_GET_SOURCE) && is_php_source(x->path, e->fd))
+	if (!(q->may & FILES_MAY_GET_SOURCE) && files_is_php_source(x->path, e->fd))
 		return FILES_CAUSE_SOURCE;
 	if (type.is_generated && e->st.st_size <= FILES_TAGGED_MAX) {
 		tag = files_content_tag(&x->site->tags, e->fd, &e->st, x->site->now);

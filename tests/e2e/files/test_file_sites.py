@@ -14,6 +14,12 @@ import pytest
 from harness.labs.files_lab import MODIFIED, MODIFIED_TEXT, PROTOCOLS, Visitor, files_lab, write_tree
 
 PHP = "<?php $password = 'secret';"
+SOURCE = {"wp-config.php": PHP, "wp-config.PHP.bak": "\ufeff" + PHP, "blank.php": "\r\n" + PHP,
+          "page.php": "<html>" + PHP, "page.php.txt": "<html>" + PHP, "echo.phtml": "<p><?= $a ?>",
+          "short.php5": "<?xml?><?\n$a = 1;", "late.php": "x" * 100_000 + PHP, "split.php": "x" * 16382 + PHP,
+          "style.php.css": "\ufeff\n" + PHP}
+NO_SOURCE = {"example.txt": PHP, "mirrored.php": "<html>", "feed.php": "<?xml version='1.0'?><?", "empty.php": "",
+             "highlight.php.js": "start = '<?php';", "download.php": "PK\0<?="}
 TEXT = b"".join(b"line %d\n" % i for i in range(900))
 GZIP = {"Accept-Encoding": "gzip"}
 TYPES = {".well-known/webauthn": "application/json", "apple-app-site-association": "application/json",
@@ -34,8 +40,8 @@ def lab(authority, tmp_path_factory):
         "index.html": "home", "404.html": "lost", "guide.html": "guide", "v1.2.html": "v1.2", "blog.html": "blog",
         "blog/post.html": "post", "docs.html": "page", "docs/index.html": "docs", "raw": "raw", "raw.html": "page",
         "old/index.htm": "old", "both/index.htm": "old", "both/index.html": "new", "own.html": "secret",
-        ".well-known.html": "secret", "wp-config.php": PHP, "wp-config.PHP.bak": "\ufeff" + PHP, "example.txt": PHP,
-        "mirrored.php": "<html>", "text.txt": TEXT, "text.png": TEXT, "short.txt": "short", **dict.fromkeys(TYPES, "")})
+        ".well-known.html": "secret", "text.txt": TEXT, "text.png": TEXT, "short.txt": "short",
+        **SOURCE, **NO_SOURCE, **dict.fromkeys(TYPES, "")})
     (www / "own.html").chmod(0o600)
     write_tree(folder, {"copy/": "", "jekyll/_site/": "", "mkdocs/site/": ""})
     with files_lab(authority, folder, SITES) as lab:
@@ -86,9 +92,10 @@ def test_the_404_page_is_read_for_each_request(client, lab):
 
 
 def test_the_source_of_php_is_served_only_with_listing(client):
-    for name in "wp-config.php", "wp-config.PHP.bak":
-        assert client.statuses(f"www/{name} app/{name} list/{name}", {"Range": "bytes=6-"}) == [404, 404, 206]
-    assert client.statuses("www/example.txt www/mirrored.php") == [200, 200]
+    for name in SOURCE:
+        assert client.statuses(f"www/{name} app/{name} list/{name}", {"Range": "bytes=6-"}) == [404, 404, 206], name
+    for name in NO_SOURCE:
+        assert client.statuses(f"www/{name}") == [200], name
 
 
 def test_well_known_names_and_downloads_have_their_types(client):

@@ -30,11 +30,25 @@ static struct span next_segment(struct span path)
 	return after(path, slash ? (size_t)(slash - path.p) : path.n);
 }
 
+static bool is_digit(uint8_t c)
+{
+	return c >= '0' && c <= '9';
+}
+
+/* `rest` is an end of s->path. A dot between two digits starts no extension, because /v1.1 is another version than /v1. */
+static bool starts_extension(const struct http_spellings *s, struct span rest)
+{
+	bool follows_digit = rest.n < s->path.n && is_digit(s->path.p[s->path.n - rest.n - 1]);
+
+	return s->has_scripts && rest.p[0] == '.' &&
+	       !(follows_digit && rest.n > 1 && is_digit(rest.p[1]));
+}
+
 /* Skips what may follow a segment of the rule. `rule` is the rest of that. */
 static struct span skip_additions(
 	const struct http_spellings *s, struct span path, struct span rule)
 {
-	if (path.n > 0 && (path.p[0] == ';' || (path.p[0] == '.' && s->has_scripts)))
+	if (path.n > 0 && (path.p[0] == ';' || starts_extension(s, path)))
 		path = next_segment(path);
 	if (s->has_scripts && starts_with(path, "/index.php", "/;") &&
 		!starts_with(rule, "/index", "/."))

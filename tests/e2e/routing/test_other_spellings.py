@@ -42,6 +42,12 @@ def test_exact_rule_covers_the_final_slash_but_nothing_below(lab):
         assert lab.statuses("/admin/ /Admin/ /admin.json /index.php/admin/ /admin/x") == [401] * 4 + [200]
 
 
+def test_dot_between_two_digits_starts_no_extension(lab):
+    for sites in written('path = "/api/v1"; BLOCK'):
+        lab.load(*sites)
+        assert lab.statuses("/api/v1.1/users /API/V1.1 /api/v1/users /api/v1.json") == [200, 200, 403, 403]
+
+
 def test_other_servers_are_left_alone(lab):
     lab.load("SITE APP", 'SITE path = "/admin"; API PASSWORD', 'SITE path = "/old"; BLOCK',
              'SITE path = "/old.js"; API')

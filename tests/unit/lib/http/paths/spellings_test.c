@@ -44,6 +44,17 @@ Test(spellings, extension_of_any_segment_of_the_rule_is_dropped)
 	expect("/Admin;v=1/users/x", "/admin/users", "/admin/users/x");
 }
 
+Test(spellings, dot_between_two_digits_starts_no_extension)
+{
+	expect("/api/v1.1/users", "/api/v1", "");
+	expect("/api/v1.1/users", "/api/v1/users", "");
+	expect("/api/v1.1.json", "/api/v1", "");
+	expect("/api/v1.1.json", "/api/v1.1", "/api/v1.1 /api/v1.1");
+	expect("/api/v1.json/users", "/api/v1", "/api/v1/users");
+	expect("/api/v1./users", "/api/v1", "/api/v1/users");
+	expect("/admin.1/users", "/admin", "/admin/users");
+}
+
 Test(spellings, front_controller_is_dropped_unless_the_rule_names_it)
 {
 	expect("/index.php/admin/x", "/admin", "/admin/x");

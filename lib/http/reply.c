@@ -163,12 +163,22 @@ static bool is_cache_control(struct span name)
 	       http_is(name, "surrogate-control");
 }
 
+static bool is_expires(struct span name)
+{
+	return http_is(name, "expires") || http_is(name, "x-accel-expires");
+}
+
+bool http_is_caching_header(struct span name)
+{
+	return is_cache_control(name) || is_expires(name);
+}
+
 const char *http_uncached_value(struct span name, struct span value)
 {
 	bool has_lifetime = false, is_stale = false, is_public = false;
 	struct span argument;
 
-	if (http_is(name, "expires") || http_is(name, "x-accel-expires"))
+	if (is_expires(name))
 		return http_is(value, "0") || http_is(value, "-1") ? NULL : "0";
 	if (!is_cache_control(name))
 		return NULL;

@@ -37,6 +37,9 @@ static inline bool http_reply_is_interim(const struct http_reply *r)
 	return r->status < 200 && r->status != 101;
 }
 
+/* Tests for Cache-Control, Expires, and their counterparts for CDNs and nginx. */
+bool http_is_caching_header(struct span name);
+
 /* If a response header lets a cache serve the response without asking, returns a value for it that forbids that.
  * Otherwise returns NULL. */
 const char *http_uncached_value(struct span name, struct span value);

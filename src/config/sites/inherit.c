@@ -3,6 +3,7 @@
 #include "config/middleware/group.h"
 #include "config/routing/any_case.h"
 #include "config/sites/entries.h"
+#include "config/sites/headers.h"
 #include "config/users.h"
 
 #include <string.h>
@@ -112,6 +113,7 @@ static void inherit_middleware(const struct site *s, size_t i)
 
 	for (size_t k = 0; k < config_n_types; k++)
 		inherit_type(s, i, m, of_site, k);
+	site_merge_headers(s, i, &m->headers);
 	for (size_t k = of_site->n_uses; k-- > 0;)
 		inherit_named(s, i, of_site->uses[k]);
 }

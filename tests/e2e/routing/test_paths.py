@@ -141,6 +141,39 @@ def test_headers_are_inherited_one_by_one(lab):
         ("$site", "site"), ("$site", "own")]
 
 
+SITE_HEADERS = """SITE APP headers = { request_set = { X-Key = "site"; X-Role = "site"; }; request_remove = ["X-Admin"];
+    response_set = { X-Frame-Options = "site"; Cache-Control = "max-age=9"; CDN-Cache-Control = "max-age=9";
+                     Expires = "9"; }; response_remove = ["Date"]; };"""
+INHERITED = {"x-key": "site", "x-role": "site", "x-admin": None, "cookie": "client", "x-frame-options": "site",
+             "cache-control": "max-age=9", "cdn-cache-control": "max-age=9", "expires": "9", "date": None}
+UNCACHED = dict.fromkeys(["cache-control", "cdn-cache-control", "expires"])
+# The entry's keys, and the headers that then differ from the site's.
+OWN_HEADERS = {
+    'headers = { response_set = { Cache-Control = "no-store"; }; request_remove = ["Cookie"]; };':
+        UNCACHED | {"cache-control": "no-store", "cookie": None},
+    'headers = { response_set = { x_frame_options = "own"; }; };': UNCACHED | {"x-frame-options": None},
+    'headers = { response_remove = ["x-frame-options"]; request_remove = "X-Key"; };':
+        {"x-frame-options": None, "x-key": None},
+    'headers = { request_set = { X-Role = "own"; X-Admin = "own"; }; };': {"x-role": "own", "x-admin": "own"},
+    'headers = { request_set = { name = "X-Admin"; value = "own"; add = true; }; };': {"x-admin": "own"},
+    'headers = { request_set = { name = "X-Role"; value = "own"; add = true; }; };': {"x-role": "site,own"},
+    'headers = { request_set = { name = "X-Admin"; regex = "^c"; replacement = "C"; }; };': {"x-admin": "Client"},
+    'headers = { request_set = { name = "X-Admin"; template = "{header:X-Admin}"; }; };': {"x-admin": "client"},
+    'headers = { request_remove = []; response_set = (); };': UNCACHED | {"x-admin": "client", "x-frame-options": None},
+    'PUBLIC headers = { request_set = { X-Role = "own"; }; };': {"x-key": None, "x-role": "own"},
+    'PUBLIC headers = { request_remove = ["Cookie"]; };': {"cookie": None},
+    "PUBLIC": {},
+}
+
+
+def test_headers_are_inherited_by_name(lab):
+    lab.load(SITE_HEADERS + paths(*(f'path = "/{i}"; {keys}' for i, keys in enumerate(OWN_HEADERS))))
+    for i, (keys, differences) in enumerate(OWN_HEADERS.items()):
+        response = lab.visit(f"/{i}", dict.fromkeys(["X-Role", "X-Admin", "Cookie"], "client"))
+        found = {name: response.seen.get(name, response.headers.get(name)) for name in INHERITED}
+        assert found == INHERITED | differences, keys
+
+
 def test_entry_below_a_public_one_covers_other_letter_cases(lab):
     assert lab.load("SITE APP PASSWORD" + paths('path = "/hook/admin";', HOOK)) == []
     assert lab.statuses("/hook/x /hook/admin /hook/ADMIN") == [200, 401, 401]

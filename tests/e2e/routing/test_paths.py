@@ -159,6 +159,7 @@ OWN_HEADERS = {
     'headers = { request_set = { name = "X-Role"; value = "own"; add = true; }; };': {"x-role": "site,own"},
     'headers = { request_set = { name = "X-Admin"; regex = "^c"; replacement = "C"; }; };': {"x-admin": "Client"},
     'headers = { request_set = { name = "X-Admin"; template = "{header:X-Admin}"; }; };': {"x-admin": "client"},
+    'headers = { request_set = { name = "X-Admin"; regex = "^"; replacement = ""; }; };': {"x-admin": "client"},
     'headers = { request_remove = []; response_set = (); };': UNCACHED | {"x-admin": "client", "x-frame-options": None},
     'PUBLIC headers = { request_set = { X-Role = "own"; }; };': {"x-key": None, "x-role": "own"},
     'PUBLIC headers = { request_remove = ["Cookie"]; };': {"cookie": None},

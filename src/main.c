@@ -273,6 +273,9 @@ static int check(const struct call *call)
 	struct config *c = load_and_warn(call->file);
 	bool ok = c && preflight_check(c);
 
+	for (const struct audit_finding *d = ok ? c->findings : NULL; d; d = d->next)
+		if (d->kind == FINDING_INHERITED)
+			fprintf(stderr, "aegislb: note: %s: %s\n", d->place, d->text);
 	if (ok)
 		printf("%s is valid: listeners %zu, backends %zu\n", c->file, c->n_listeners,
 			c->n_backends);

@@ -43,6 +43,8 @@ enum announced_route_flag {
 	ANNOUNCED_YIELDS = 4096, /* a container's route that another node's protection turns off */
 	ANNOUNCED_WAITS = 8192,	 /* without a ready server, its requests wait: restart_wait */
 	ANNOUNCED_ANY_CASE = 16384, /* the path also matches in other letter cases */
+	/* The route may inherit access rules. With ANNOUNCED_HOST_RULES, the node applies that rule. */
+	ANNOUNCED_INHERITS = 32768,
 };
 
 struct announced_route {

@@ -90,7 +90,8 @@ void traefik_router(struct traefik_object *o, const char *default_rule, struct t
 	if (ret->rule.expected)
 		traefik_reject(o, "rule", ret->rule.expected);
 	ret->priority = traefik_number(o, "priority", 0);
-	if (ret->priority == 0)
+	ret->has_priority = ret->priority != 0;
+	if (!ret->has_priority)
 		ret->priority = strcmp(rule, "HostSNI(`*`)") == 0 ? -1 : ret->rule.length;
 	ret->entrypoints = traefik_list(o, "entrypoints");
 	ret->middlewares = traefik_list(o, "middlewares");

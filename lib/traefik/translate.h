@@ -28,7 +28,7 @@ struct traefik_router {
 	struct traefik_list entrypoints, middlewares;
 	const char *service; /* "" if unset */
 	struct traefik_tls tls;
-	bool is_tcp, passthrough;
+	bool is_tcp, passthrough, has_priority;
 };
 
 /* Reads an HTTP or TCP router. `default_rule` may be "". */

@@ -2,6 +2,6 @@
 #ifndef WORDING_CHECK_OUTPUT_H
 #define WORDING_CHECK_OUTPUT_H
 
-#define CHECK_OUTPUT_REWRITE_REFUSED "rewrites the path, so requests"
+#define CHECK_OUTPUT_REWRITTEN "is rewritten to a path with"
 
 #endif

@@ -413,7 +413,7 @@ static void read_parsed(struct config_reader *r, const config_t *parsed)
 	if (r->errors->n_errors == 0)
 		config_add_discovered(r, root);
 	if (r->errors->n_errors == 0)
-		access_prepare(r, root);
+		access_prepare(r);
 	if (r->errors->n_errors == 0)
 		config_link_local_hosts(r, root);
 	if (r->errors->n_errors == 0)

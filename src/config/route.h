@@ -76,14 +76,6 @@ enum config_closed_by {
 	CLOSED_BY_ENTRYPOINT, /* it is not published, and only keeps others from skipping its rules */
 };
 
-/* What has become of a `path` that ends with a slash and a star (config/routing/stars.h). */
-enum config_star {
-	STAR_NONE,
-	STAR_APPLIES,	      /* the route has `public` or an access rule of its own */
-	STAR_APPLIES_IF_SAFE, /* it has neither, and is left out if it gets past an access rule */
-	STAR_LEFT_OUT,	      /* it gets no requests, and `path` has its star again */
-};
-
 struct config_route {
 	const char **names; /* normalised; "*.x" are wildcards; none: any name */
 	size_t n_names;
@@ -105,12 +97,13 @@ struct config_route {
 	bool spread;		 /* its requests are balanced over the copies of all nodes */
 	bool any_case;		 /* the path also matches in other letter cases */
 	bool is_public;		 /* being open is intended */
-	uint8_t star;		 /* enum config_star */
+	bool is_starred;	 /* `path` was written with a final slash and star */
 	bool inherits_from_star; /* an entry of `paths` with an access rule from a starred one */
 	bool inherits_files;	 /* an entry of `paths` that serves its site's folder */
 	bool has_private_status; /* it leads to this node's status server, and is not public */
 	bool has_tls;		 /* its listener terminates TLS */
 	unsigned nesting; /* for an entry of `paths`, its distance from its site's route; else 0 */
+	int above; /* for such an entry, the offset of the nearest route whose access rules it has */
 	const char **nodes; /* the only nodes that use its servers; none: every node */
 	size_t n_nodes;
 	int32_t priority; /* the highest wins, before host and path are compared */
@@ -133,6 +126,10 @@ struct config_route {
 	const struct config_middleware *middleware; /* NULL: none */
 	struct access_list rules; /* of the middleware, the lists above and a refusal */
 	bool may_get_rules;	  /* of other routes, for some requests (runtime/access/added.h) */
+	bool may_inherit;	  /* from routes of its own kind (config/access/inheritance.h) */
+	bool may_keep_routers;	  /* it is configured, and may inherit from discovered routes */
+	const char **other_names; /* whose rules apply under all of its exact names */
+	size_t n_other_names;
 	const struct identity_header
 		*unverified; /* the client's are removed (config/access/identity.h) */
 	const char *closed;  /* why a discovered route refuses its clients; may be NULL */
@@ -248,9 +245,8 @@ static inline const struct config_route *config_route_site(const struct config_r
 static inline struct span config_route_mount(const struct config_route *r)
 {
 	const struct config_route *owner = r->inherits_files ? config_route_site(r) : r;
-	size_t ending = owner->star == STAR_LEFT_OUT ? strlen("/*") : text_ends(owner->path, "/");
 
-	return span_of(owner->path, strlen(owner->path) - ending);
+	return span_of(owner->path, strlen(owner->path) - text_ends(owner->path, "/"));
 }
 
 /* Returns the route that identifies the counters of one of r's unnamed limits. */

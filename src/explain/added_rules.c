@@ -10,8 +10,8 @@ static void explain_source(const struct config_explanation *to, const struct add
 {
 	static const char *const reasons[] = {
 		[ADDED_FOR_SPELLING] = "the path is another spelling of one with the access rules",
-		[ADDED_FOR_ROUTER] = "the site has no access rule, and keeps those",
-		[ADDED_FOR_REWRITE] = "the rewritten path has the limits"};
+		[ADDED_FOR_ROUTE] = "the route inherits the access rules",
+		[ADDED_FOR_REWRITE] = "the rewritten path has the rules"};
 	const struct config_route *r = a->from;
 
 	if (route_is_discovered(l, (int)(r - l->routes)))
@@ -32,7 +32,10 @@ static bool explain_list(const struct config_explanation *to, const struct added
 		if (a == added->all || a->from != a[-1].from)
 			explain_source(to, a, in->listener);
 		is_blocked = !a->rule.group;
-		if (is_blocked)
+		if (is_blocked && a->rule.kind == ANNOUNCED_RULE_ALLOW)
+			config_explain(to,
+				"respond  403, because the client fails the router's ClientIP()");
+		else if (is_blocked)
 			config_explain(to, "respond  %u", a->from->respond.status);
 		else
 			config_middleware_types[a->rule.type]->explain(a->rule.group, to);
@@ -44,8 +47,7 @@ struct rewriting {
 	struct arena *arena;
 	const struct config_route *route;
 	const struct match_input *in;
-	struct added_rules added;
-	bool is_refused;
+	struct added_rules *added;
 };
 
 static void predict(void *arg)
@@ -53,30 +55,26 @@ static void predict(void *arg)
 	struct rewriting *w = arg;
 	const struct config_listener *l = w->in->listener;
 
-	w->is_refused =
-		rewritten_predict(w->arena, l, (int)(w->route - l->routes), w->in, &w->added);
+	rewritten_predict(w->arena, l, (int)(w->route - l->routes), w->in, w->added);
 }
 
 /* Appends the rules for the rewritten path. Returns false if that path is refused. */
 static bool follow_rewrite(const struct config_explanation *to, const struct config_route *r,
 	const struct match_input *in, struct added_rules *added)
 {
-	struct rewriting w = {.arena = arena_try_new(), .route = r, .in = in};
+	struct rewriting w = {.arena = arena_try_new(), .route = r, .in = in, .added = added};
 
 	if (!w.arena || !arena_try(w.arena, predict, &w))
 		config_explain(to, "out of memory while following the rewrite");
 	arena_free(w.arena);
-	for (size_t i = 0; i < w.added.n && added->n < ADDED_RULES_MAX; i++)
-		if (!added_rules_include(added, &w.added.all[i].rule))
-			added->all[added->n++] = w.added.all[i];
-	return !w.is_refused;
+	return !added->has_failed;
 }
 
 bool explain_added_rules(const struct config *c, const struct config_route *r,
 	const struct match_input *in, FILE *out)
 {
 	const struct config_explanation to = {c, out};
-	bool has_spelling = false, passes;
+	bool has_spelling = false, inherits = false, passes;
 	struct added_rules added;
 
 	for (const struct identity_header *h = r->unverified; h; h = h->next)
@@ -84,16 +82,21 @@ bool explain_added_rules(const struct config *c, const struct config_route *r,
 			"removes  the client's %s, which a login sets for this application",
 			h->name);
 	added_rules_find(&added, r, in);
-	for (size_t i = 0; i < added.n; i++)
+	for (size_t i = 0; i < added.n; i++) {
 		has_spelling |= added.all[i].reason == ADDED_FOR_SPELLING;
+		inherits |= added.all[i].reason == ADDED_FOR_ROUTE;
+	}
 	if (added.has_failed || !follow_rewrite(&to, r, in, &added)) {
-		config_explain(&to,
-			added.has_failed
-				? "the path is ambiguous: the client gets 400"
-				: "another route protects the rewritten path: the client gets 403");
+		config_explain(&to, "the path is ambiguous: the request is refused");
 		return false;
 	}
 	passes = explain_list(&to, &added, in);
+	if (inherits && route_is_discovered(in->listener, (int)(r - in->listener->routes)))
+		config_explain(
+			&to, "to drop the inherited rules, give this router a priority label");
+	else if (inherits)
+		config_explain(&to, "to drop the inherited rules, add public = true; at line %d%s",
+			r->line, r->of_file ? r->of_file : "");
 	if (has_spelling)
 		config_explain(&to,
 			"to open this path to everyone, add { path = \"%.*s\"; public = true; } to "

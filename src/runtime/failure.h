@@ -59,6 +59,12 @@
 /* The same for the rule that a site keeps of a router. failure.detail is the container. */
 #define FAILURE_KEY_ROUTER "public"
 
+/* The same for a rule that a route of the file or a router inherits, or that a rewritten path has. failure.detail says
+ * where the rule is. */
+#define FAILURE_KEY_INHERITED "sites"
+#define FAILURE_KEY_LABELS "labels"
+#define FAILURE_KEY_REWRITE "rewrite"
+
 /* What the node knows beyond the cause. It selects more exact advice. Nodes exchange the names. */
 struct failure_clue {
 	char name[16]; /* CLUE_*, or "" */

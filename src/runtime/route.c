@@ -2,11 +2,13 @@
 #include "runtime/access/routers.h"
 
 #include "base/wire.h"
+#include "config/access/inheritance.h"
 #include "config/routing/condition.h"
 #include "config/routing/prefix_index.h"
 #include "config/sites/fallback.h"
 #include "http/path.h"
 #include "http/paths/readings.h"
+#include "runtime/access/inherited.h"
 #include "runtime/access/protected_routes.h"
 #include "runtime/access/stand_in.h"
 #include "runtime/generation.h"
@@ -62,8 +64,6 @@ int route_backend(const struct config_listener *listener, struct span name, int 
 
 static inline bool has_path(const struct config_route *route, struct span path)
 {
-	if (route->star == STAR_LEFT_OUT)
-		return false;
 	if (!route->path[0] && !route->exact)
 		return true;
 	return http_path_matches(path, (struct http_path_rule){span_str(route->path), route->exact,
@@ -145,6 +145,14 @@ static void mark_candidates(const struct prefix_index *index, size_t subject,
 				http_part(in->bytes, in->head->fields[i].value), positions);
 }
 
+static inline void mark_all(const struct prefix_index *index, const struct match_input *in,
+	struct span path, uint64_t *positions)
+{
+	memcpy(positions, index->always, index->n_words * sizeof(*positions));
+	for (size_t i = 0; i < index->n_subjects; i++)
+		mark_candidates(index, i, in, path, positions);
+}
+
 /* Like route_among(), for the routes that the index does not rule out. */
 static __attribute__((noinline)) int route_indexed(const struct config_listener *listener,
 	const struct prefix_index *index, const uint16_t *routes, struct match_input *in,
@@ -153,9 +161,7 @@ static __attribute__((noinline)) int route_indexed(const struct config_listener 
 	uint64_t positions[PREFIX_INDEX_WORDS];
 	int route = ROUTE_NONE;
 
-	memcpy(positions, index->always, index->n_words * sizeof(*positions));
-	for (size_t i = 0; i < index->n_subjects; i++)
-		mark_candidates(index, i, in, path, positions);
+	mark_all(index, in, path, positions);
 	for (size_t i = 0; i < index->n_words && route == ROUTE_NONE; i++)
 		for (uint64_t bits = positions[i]; bits != 0 && route == ROUTE_NONE;
 			bits &= bits - 1)
@@ -226,7 +232,7 @@ static bool takes_request(const struct config_listener *listener, struct candida
 
 	if (!discovered_wins(listener, own, found))
 		return false;
-	if (in->skips_blocks || !access_protects_host(listener, in) ||
+	if (in->skips_protection || !access_protects_host(listener, in) ||
 		!access_protects_request(listener, r, in, path))
 		return true;
 	if (own.route >= 0 &&
@@ -405,7 +411,8 @@ static enum host_rules rules_of(const struct config_listener *listener, struct s
 
 			if (r->match)
 				return RULES_CONDITIONS;
-			if (h->routes[i] != route && may_be_evaded(r, &listener->routes[route]))
+			if (h->routes[i] != route &&
+				(r->may_inherit || may_be_evaded(r, &listener->routes[route])))
 				found = RULES_PROTECTION;
 		}
 	}
@@ -425,9 +432,11 @@ static __attribute__((noinline)) bool may_bypass_protection(const struct config_
 	for (size_t i = 0; i < readings.n; i++) {
 		int other = route_reading(listener, in, readings.paths[i]);
 
-		if (other < 0 ? has_conditions
-			      : other != route && may_be_evaded(&listener->routes[other],
-							  &listener->routes[route]))
+		if (other < 0 && has_conditions)
+			return true;
+		if (other >= 0 && other != route &&
+			(may_be_evaded(&listener->routes[other], &listener->routes[route]) ||
+				inherited_exist(&listener->routes[other], in, readings.paths[i])))
 			return true;
 	}
 	return false;
@@ -500,6 +509,59 @@ int route_find(const struct config_listener *listener, struct match_input *in, s
 	if (http_path_is_plain(path))
 		return route_reading(listener, in, path);
 	return route_irregular(listener, in, path, ret_skip);
+}
+
+/* --- all matching routes --- */
+
+static bool add_match(struct inheritance *h, struct inheritance_match m, bool discovered,
+	struct match_input *in, struct span path)
+{
+	const struct config_route *r = m.route;
+	enum match_result result = MATCH_NO;
+
+	if ((r == h->heir || discovered || access_has_own_rule(r)) && has_path(r, path))
+		result = r == h->heir ? MATCH_YES : meets_condition(r, in, path);
+	if (result == MATCH_NO)
+		return true;
+	if (result == MATCH_LIMIT || h->n == INHERITANCE_MATCHES_MAX)
+		return false;
+	h->all[h->n++] = m;
+	return true;
+}
+
+static bool list_host(struct inheritance *to, const struct config_host *h, size_t depth,
+	bool discovered, struct match_input *in, struct span path)
+{
+	const struct prefix_index *index = needs_scan(in, path) ? NULL : h->index[discovered];
+	size_t first = discovered ? h->n_routes - h->n_discovered : 0;
+	size_t n = discovered ? h->n_discovered : h->n_routes - h->n_discovered;
+	uint64_t positions[PREFIX_INDEX_WORDS];
+
+	if (index)
+		mark_all(index, in, path, positions);
+	for (size_t i = 0; i < n; i++) {
+		const struct config_route *r = &to->listener->routes[h->routes[first + i]];
+
+		if (index && positions[i / 64] >> i % 64 == 0)
+			i |= 63;
+		else if ((!index || positions[i / 64] >> i % 64 & 1) &&
+			 !add_match(to, (struct inheritance_match){r, depth}, discovered, in, path))
+			return false;
+	}
+	return true;
+}
+
+bool route_list_matches(
+	struct inheritance *to, bool discovered, struct match_input *in, struct span path)
+{
+	const struct config_listener *l = to->listener;
+	size_t depth = 0;
+
+	to->n = 0;
+	for (int at = hostmatch_find(l->match, in->host); at >= 0; at = l->hosts[at].next)
+		if (!list_host(to, &l->hosts[at], depth++, discovered, in, path))
+			return false;
+	return true;
 }
 
 /* --- reloads --- */

@@ -8,6 +8,7 @@
 #include "runtime/match.h"
 
 struct generation;
+struct inheritance;
 struct sni;
 
 enum {
@@ -55,6 +56,11 @@ int route_reading(const struct config_listener *listener, struct match_input *in
 
 /* Routes a normalised path as if the file had no routes. */
 int route_by_labels(const struct config_listener *l, struct match_input *in, struct span path);
+
+/* Fills to->all with to->heir and the other routes that match a normalised path: all discovered ones, or else the
+ * configured ones with an access rule. Returns false at a limit. */
+bool route_list_matches(
+	struct inheritance *to, bool discovered, struct match_input *in, struct span path);
 
 /* Tests a normalised path against that of a route. */
 bool route_has_path(const struct config_route *route, struct span path);

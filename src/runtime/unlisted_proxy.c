@@ -4,6 +4,7 @@
 #include "config/access/rewrites.h"
 #include "http/bytes.h"
 #include "http/forwarded.h"
+#include "runtime/access/added.h"
 #include "runtime/access/routers.h"
 #include "runtime/route.h"
 
@@ -67,19 +68,24 @@ bool unlisted_proxy_names_outsider(const struct match_input *in, struct addr *re
 
 /* --- routes that are exempt from a login --- */
 
-static bool has_login(const struct config_route *r)
+static bool has_login(const struct config_route *r, struct match_input *in, struct span path)
 {
-	return r->has_unknown_rules ||
-	       access_restricts(access_of_route(r), ACCESS_LOGIN) != ACCESS_NO;
+	struct added_rules all;
+
+	added_rules_list(&all, r, false, in, path);
+	for (size_t i = 0; i < all.n; i++)
+		if (all.all[i].rule.rule_class == ACCESS_LOGIN)
+			return true;
+	return r->has_unknown_rules;
 }
 
 /* A client cannot leave a route that blocks it, redirects it or asks it to log in, whatever header it sends. */
-static bool lets_in(const struct config_route *r, const struct addr *client)
+static bool lets_in(const struct config_route *r, struct match_input *in, struct span path)
 {
-	struct addr_prefix alone = {*client, client->family == AF_INET ? 32 : 128};
+	struct addr_prefix alone = {*in->client, in->client->family == AF_INET ? 32 : 128};
 
 	return !config_route_refuses(r) && !config_route_is_redirect(r) && !r->closed &&
-	       !has_login(r) && access_admits(access_of_route(r), &alone) == ACCESS_YES;
+	       !has_login(r, in, path) && access_admits(access_of_route(r), &alone) == ACCESS_YES;
 }
 
 static bool is_rewritten(const struct config_listener *l, const struct config_route *r)
@@ -105,7 +111,7 @@ int unlisted_proxy_restore_login(
 	struct match_input as_outsider = *in;
 	int other;
 
-	if (!unlisted_proxy_names_outsider(in, &(struct addr){0}) || !lets_in(inside, in->client))
+	if (!unlisted_proxy_names_outsider(in, &(struct addr){0}) || !lets_in(inside, in, path))
 		return route;
 	as_outsider.is_outsider = true;
 	as_outsider.skipped = NULL;
@@ -115,7 +121,7 @@ int unlisted_proxy_restore_login(
 	if (other < 0)
 		return other == ROUTE_NONE ? route : other;
 	outside = &in->listener->routes[other];
-	if (!has_login(outside))
+	if (!has_login(outside, &as_outsider, path))
 		return route;
 	if (outside->has_unknown_rules || has_same_content(in, inside, outside)) {
 		in->has_lost_exemption = true;

@@ -3,6 +3,7 @@
 
 #include "config/access/prepare.h"
 #include "config/middleware/type.h"
+#include "config/routing/condition.h"
 #include "tls/certs.h"
 #include "tls/mtls_policy.h"
 
@@ -89,7 +90,7 @@ bool access_next(const struct access_set *s, size_t *at, struct access_rule *ret
 
 	if (s->certificate && i-- == 0) {
 		*ret = (struct access_rule){
-			ANNOUNCED_RULE_CLIENT_CERT, ACCESS_OTHER_RULE, 0, s->certificate, NULL};
+			ANNOUNCED_RULE_CLIENT_CERT, ACCESS_OTHER_RULE, .digest = s->certificate};
 		return true;
 	}
 	for (size_t k = 0; k < sizeof(lists) / sizeof(lists[0]); i -= lists[k++]->n) {
@@ -163,9 +164,45 @@ bool access_admits_few(struct access_set s)
 	return access_lacks((struct access_set){0}, s, ACCESS_SAME_ADMISSION);
 }
 
+bool access_has_rule(struct access_list list)
+{
+	for (size_t i = 0; i < list.n; i++)
+		if (list.rules[i].group && list.rules[i].rule_class != ACCESS_LIMIT)
+			return true;
+	return false;
+}
+
 bool access_is_restricted(const struct config_route *r)
 {
-	return (r->middleware && r->middleware->protects) || config_route_refuses(r);
+	return access_has_rule(r->rules) || config_route_refuses(r);
+}
+
+bool access_is_own_rule(const struct config_route *r, const struct access_rule *rule)
+{
+	return rule->owner == r && rule->group && rule->rule_class != ACCESS_LIMIT;
+}
+
+bool access_has_own_rule(const struct config_route *r)
+{
+	for (size_t i = 0; i < r->rules.n; i++)
+		if (access_is_own_rule(r, &r->rules.rules[i]))
+			return true;
+	return false;
+}
+
+bool access_may_be_restricted(const struct config_route *r)
+{
+	return r->has_unknown_rules ||
+	       (r->container && r->match && condition_tests(r->match, CONDITION_CLIENT));
+}
+
+bool access_has_content(const struct config_route *r)
+{
+	/* These two pages tell no more than a response with `healthy_if`. */
+	if (config_route_is_status_page(r) &&
+		(text_eq(r->path, "/health") || text_eq(r->path, "/ready")))
+		return false;
+	return config_route_serves_content(r);
 }
 
 bool access_is_block(const struct config_route *r)

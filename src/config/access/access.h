@@ -12,13 +12,12 @@
  * access_keeps() decides for every caller whether one set has a rule of another. Callers that need different
  * answers name a policy. tests/unit/src/config/access/compare_test.c has a table of those differences.
  *
- * A request takes one route, and meets the rules of that route and its listener. It also meets those of a route to
- * the same servers whose path it spells in another way (lib/http/paths/spellings.h), and a site without a rule keeps
- * those of the router that it replaces. Such rules are only ever added (runtime/access/added.h). These parts close
- * the other ways around a rule, and runtime/access applies them to requests:
+ * A request takes one route, and meets the rules of that route and its listener. It also meets those that the route
+ * inherits (inheritance.h), and those of a route to the same servers whose path it spells in another way or is
+ * rewritten to (rewrites.h). Such rules are only ever added (runtime/access/added.h). These parts close the other
+ * ways around a rule, and runtime/access applies them to requests:
  *
  *   identity.h          a header that a login sets is removed on all other routes to the same servers
- *   rewrites.h          a rewritten path that another route protects is refused
  *   protected_routes.h  a container does not get the requests that the file or a member protects
  *   table.h             a request is forwarded only to a member that has its rules
  *
@@ -57,6 +56,8 @@ struct access_rule {
 	uint64_t digest;    /* of the settings; 0: unknown, and equal to any of its kind */
 	/* Has the settings. NULL for an announced rule, a refusal and a client certificate. */
 	const struct config_middleware *group;
+	/* The route that sets it. For an entry of `paths`, that can be its site or an entry above it. May be NULL. */
+	const struct config_route *owner;
 };
 
 /* This node's rules, or else announced ones. */
@@ -124,8 +125,21 @@ const struct addr_prefix *access_rule_networks(const struct access_rule *rule, s
 /* Tests for a rule that ACCESS_SAME_ADMISSION covers, whatever its settings. */
 bool access_admits_few(struct access_set s);
 
-/* Tests whether the route itself has a rule other than a limit. This works while the file is being read. */
+/* Tests for a login or an address list. */
+bool access_has_rule(struct access_list list);
+
+/* Tests whether the route itself has a rule other than a limit. */
 bool access_is_restricted(const struct config_route *r);
+
+/* Tests whether a rule of the route is a login or an address list that it has not inherited, or whether any is. */
+bool access_is_own_rule(const struct config_route *r, const struct access_rule *rule);
+bool access_has_own_rule(const struct config_route *r);
+
+/* Tests for a router that tests the client's address, or is closed without its access rules. */
+bool access_may_be_restricted(const struct config_route *r);
+
+/* Tests whether the route serves anything that a rule could protect. */
+bool access_has_content(const struct config_route *r);
 
 /* Tests for a 4xx response to some of a host's requests, or for a router that is closed without its
  * access rules. A refusal for a whole host is a default response, and a 5xx is a maintenance page. */
@@ -147,8 +161,8 @@ enum access_policy {
 	ACCESS_SAME_NUMBER,	 /* equal settings, or else no fewer rules with that name */
 	/* These need this node's rules. */
 	ACCESS_SAME_INSTANCES, /* the very same middleware, with which a limit shares its counters */
-	ACCESS_SAME_LISTS, /* ACCESS_AS_STRICT, but an address list must be inherited or named */
-	ACCESS_AS_STRICT,  /* no client passes whom the rule would stop */
+	ACCESS_SAME_LISTS,     /* ACCESS_AS_STRICT, but an address list needs equal settings */
+	ACCESS_AS_STRICT,      /* no client passes whom the rule would stop */
 };
 
 struct access_comparison {

@@ -7,7 +7,7 @@
 
 enum { STEPS_MAX = 2000000 };
 
-enum match { IGNORED, KIND, SETTINGS, NUMBER, INSTANCE, LIST, STRICTNESS };
+enum match { IGNORED, KIND, SETTINGS, NUMBER, INSTANCE, STRICTNESS };
 
 static const struct policy {
 	enum match rules, allow, deny, limits;
@@ -19,7 +19,7 @@ static const struct policy {
 	[ACCESS_SAME_SETTINGS] = {SETTINGS, SETTINGS, SETTINGS, SETTINGS},
 	[ACCESS_SAME_NUMBER] = {NUMBER, NUMBER, NUMBER, NUMBER},
 	[ACCESS_SAME_INSTANCES] = {INSTANCE, INSTANCE, INSTANCE, INSTANCE},
-	[ACCESS_SAME_LISTS] = {STRICTNESS, LIST, LIST, STRICTNESS},
+	[ACCESS_SAME_LISTS] = {STRICTNESS, SETTINGS, SETTINGS, STRICTNESS},
 	[ACCESS_AS_STRICT] = {STRICTNESS, STRICTNESS, STRICTNESS, STRICTNESS},
 };
 
@@ -35,7 +35,6 @@ static enum access_answer compare_rules(
 	const struct access_rule *have, const struct access_rule *want, enum match match)
 {
 	bool are_local = have->group && want->group, is_kept;
-	size_t n;
 
 	if (are_local && have->type != want->type)
 		return ACCESS_NO;
@@ -43,8 +42,6 @@ static enum access_answer compare_rules(
 		return config_middleware_types[want->type]->is_as_strict(have->group, want->group);
 	if (match == INSTANCE)
 		is_kept = are_local && have->group == want->group;
-	else if (match == LIST)
-		is_kept = access_rule_networks(have, &n) == access_rule_networks(want, &n);
 	else
 		is_kept = match == KIND || have->digest == want->digest || !have->digest ||
 			  !want->digest;

@@ -10,6 +10,7 @@ struct announced_route route_listing_entry(const struct config_listener *l, size
 	unsigned flags =
 		(route >= l->n_routes - l->n_discovered ? ANNOUNCED_DISCOVERED : 0) |
 		(config_route_can_be_forwarded(r) ? ANNOUNCED_BACKEND : 0) |
+		(r->may_inherit ? ANNOUNCED_INHERITS : 0) |
 		(r->forward ? 0 : ANNOUNCED_NO_FORWARD) |
 		(r->match && r->has_private_match ? ANNOUNCED_PRIVATE_CONDITION : 0) |
 		(r->match && condition_tests_client(r->match) ? ANNOUNCED_TESTS_CLIENT : 0);
@@ -45,7 +46,7 @@ static void list_host_rules(
 	to->put(to->arg,
 		&(struct announced_route){.pattern = pattern,
 			.path = "",
-			.flags = ANNOUNCED_HOST_RULES,
+			.flags = ANNOUNCED_HOST_RULES | ANNOUNCED_INHERITS,
 			.rules = encode(to, access_of_host(to->listener, NULL, policy), buf)},
 		NULL);
 }
@@ -56,8 +57,6 @@ static void list_route(const struct route_listing *to, size_t route)
 	struct announced_route entry = route_listing_entry(to->listener, route);
 	uint8_t buf[ACCESS_ENCODED_MAX];
 
-	if (r->star == STAR_LEFT_OUT)
-		return;
 	entry.rules = encode(to, access_of_route(r), buf);
 	if (r->n_names == 0)
 		to->put(to->arg, &entry, r);

@@ -1,6 +1,7 @@
 #include "config/access/prepare.h"
 
 #include "config/access/identity.h"
+#include "config/access/inheritance.h"
 #include "config/access/listing.h"
 #include "config/access/protected_paths.h"
 #include "config/access/protected_routes.h"
@@ -43,8 +44,8 @@ static void add_groups(struct lister *to, const struct config_middleware *m)
 				(uint8_t)(t->kind |
 					  (t->rule_class == ACCESS_LIMIT ? ANNOUNCED_RULE_LIMIT
 									 : 0)),
-				(uint8_t)t->rule_class, (uint8_t)i, 0,
-				k < m->n_uses ? m->uses[k] : m};
+				(uint8_t)t->rule_class, (uint8_t)i,
+				.group = k < m->n_uses ? m->uses[k] : m};
 
 			if (!t->rule_class || !config_middleware_has(rule.group, i))
 				continue;
@@ -83,6 +84,20 @@ static struct access_list tail_of(struct access_list list, size_t from)
 	return (struct access_list){list.n - from, list.rules + from, NULL};
 }
 
+/* An entry that repeats a rule which it would inherit has set nothing. */
+static const struct config_route *owner_of(
+	const struct config_route *r, const struct access_rule *rule)
+{
+	struct access_comparison c = {.policy = ACCESS_SAME_LISTS};
+
+	for (; r->nesting > 0; r += r->above) {
+		c.have = access_of_route(r + r->above);
+		if (access_keeps(&c, rule) != ACCESS_YES)
+			break;
+	}
+	return r;
+}
+
 static void list_rules(
 	struct lister *to, const struct config_listener *l, struct listener_access *access)
 {
@@ -90,7 +105,7 @@ static void list_rules(
 
 	if (l->rate_limit.count > 0)
 		to->rules[to->n++] =
-			(struct access_rule){ANNOUNCED_RULE_RATE_LIMIT, ACCESS_LIMIT, 0, 1, NULL};
+			(struct access_rule){ANNOUNCED_RULE_RATE_LIMIT, ACCESS_LIMIT, .digest = 1};
 	ADD_LISTS_OF(to, l);
 	n_of_connections = to->n;
 	add_groups(to, l->middleware);
@@ -102,11 +117,15 @@ static void list_rules(
 
 		if (config_route_refuses(r) && !config_route_gives_way(r))
 			to->rules[to->n++] = (struct access_rule){
-				ANNOUNCED_RULE_REFUSAL, ACCESS_OTHER_RULE, 0, 1, NULL};
+				ANNOUNCED_RULE_REFUSAL, ACCESS_OTHER_RULE, .digest = 1};
 		ADD_LISTS_OF(to, r);
 		add_groups(to, r->middleware);
 		r->rules = take_list(to);
 	}
+	for (const struct config_route *r = l->routes; r < l->routes + l->n_routes; r++)
+		for (size_t i = 0; i < r->rules.n; i++)
+			((struct access_rule *)(uintptr_t)&r->rules.rules[i])->owner =
+				owner_of(r, &r->rules.rules[i]);
 }
 
 /* --- conditions --- */
@@ -181,15 +200,15 @@ static void prepare_listeners(
 		p->servers = servers;
 		if (l->mode != MODE_HTTP)
 			continue;
+		inheritance_mark(c->arena, scratch, l);
 		list_routes(c, l, conditions, claims);
 		p->rewrites = rewrites_new(c, scratch, l, servers);
 		p->paths = protected_paths_new(c->arena, scratch, l);
 	}
 }
 
-void access_prepare(struct config_reader *r, const config_setting_t *root)
+void access_prepare(struct config_reader *r)
 {
-	const config_setting_t *listeners = config_setting_get_member(root, "listeners");
 	struct config *c = r->config;
 	struct config_listener *all = arena_array(c->arena, c->n_listeners, sizeof(*all));
 	struct listener_access *access = arena_array(c->arena, c->n_listeners, sizeof(*access));
@@ -206,14 +225,4 @@ void access_prepare(struct config_reader *r, const config_setting_t *root)
 	status_routes_mark(c, r->scratch);
 	prepare_listeners(c, r->scratch, server_sets_new(c, r->scratch));
 	identity_find_unverified(c, r->scratch);
-	for (size_t i = 0; i < c->n_listeners; i++)
-		if (access[i].rewrites)
-			access[i].refused = rewrites_list_refused(r,
-				config_setting_get_member(config_element(listeners, i), "routes"),
-				access[i].rewrites);
-}
-
-void access_refresh(struct config *c, struct arena *scratch)
-{
-	prepare_listeners(c, scratch, c->listeners[0].access->servers);
 }

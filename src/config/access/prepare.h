@@ -16,8 +16,7 @@ struct listener_access {
 	const struct server_set
 		*servers; /* by backend, including those that `nodes` keeps elsewhere */
 	const struct protected_paths *paths;
-	const struct rewrites *rewrites;       /* NULL: no rewritten path can reach a rule */
-	const struct refused_rewrite *refused; /* a list, for the problem rewrite_refused */
+	const struct rewrites *rewrites; /* NULL: no rewritten path can reach a rule */
 };
 
 /* Finds a route, on any listener, with the condition of an announced one. For a private condition, host
@@ -26,9 +25,6 @@ const struct config_route *config_route_with_condition(
 	const struct config_listener *l, const struct announced_route *entry);
 
 /* Call this once all routes have been read without errors, including the discovered ones. */
-void access_prepare(struct config_reader *r, const config_setting_t *root);
-
-/* Renews what depends on the paths of routes, after config_leave_out(). No other thread may use `c`. */
-void access_refresh(struct config *c, struct arena *scratch);
+void access_prepare(struct config_reader *r);
 
 #endif

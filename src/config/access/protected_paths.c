@@ -48,61 +48,81 @@ static void add_condition(struct listing *to, const struct config_condition *c)
 		add_condition(to, &c->children[i]);
 }
 
-static void add_route(
-	struct listing *to, const struct config_listener *l, int host, const struct config_route *r)
+static void add_route(struct listing *to, const struct config_route *r)
 {
-	struct protected_target g;
-
 	if (r->path[0] || r->exact)
 		add_path(to, span_str(r->path), false);
 	if (r->match)
 		add_condition(to, r->match);
-	if (l->access->rewrites && rewrites_describe(l->access->rewrites, host, r, &g) &&
-		g.is_moved && g.path[0])
+}
+
+static void add_moved_path(
+	struct listing *to, const struct config_listener *l, const struct config_route *r)
+{
+	struct protected_target g;
+
+	if (l->access->rewrites && (access_is_restricted(r) || r->may_inherit) &&
+		rewrites_describe(l->access->rewrites, (int)to->host, r, &g) && g.is_moved &&
+		g.path[0])
 		add_path(to, span_str(arena_strdup(to->arena, g.path)), false);
 }
 
-static void mark_routes(const struct config_listener *l, const struct config_host *h)
+enum { HAS_RULES = 1, HAS_ROUTERS = 2 };
+
+static void mark_routes(const struct config_listener *l, const struct config_host *h, uint8_t found)
 {
-	for (size_t i = 0; i < h->n_routes; i++)
-		((struct config_route *)(uintptr_t)&l->routes[h->routes[i]])->may_get_rules = true;
+	for (size_t i = 0; i < h->n_routes; i++) {
+		struct config_route *r = (struct config_route *)(uintptr_t)&l->routes[h->routes[i]];
+
+		r->may_get_rules = true;
+		r->may_keep_routers |= found & HAS_ROUTERS && i < h->n_routes - h->n_discovered &&
+				       config_route_has_backends(r) && !r->is_public &&
+				       !config_route_site(r)->is_public;
+	}
+}
+
+static uint8_t list_host(struct listing *to, const struct config_listener *l, int host)
+{
+	const struct config_host *h = &l->hosts[host];
+	uint8_t found = 0;
+
+	to->host = (size_t)host;
+	for (size_t i = 0; i < h->n_routes; i++) {
+		struct config_route *r = (struct config_route *)(uintptr_t)&l->routes[h->routes[i]];
+
+		r->may_get_rules |= r->may_inherit;
+		if (access_is_block(r) || r->has_unknown_rules || access_has_rule(r->rules))
+			add_route(to, r);
+		add_moved_path(to, l, r);
+		if (i >= h->n_routes - h->n_discovered &&
+			(access_has_rule(r->rules) || access_may_be_restricted(r) ||
+				access_is_block(r)))
+			found = HAS_ROUTERS;
+	}
+	return found | (to->all->key_lengths[host] ? HAS_RULES : 0);
 }
 
 const struct protected_paths *protected_paths_new(
 	struct arena *arena, struct arena *scratch, const struct config_listener *l)
 {
 	struct protected_paths *all = arena_alloc(arena, sizeof(*all));
-	bool *has_rules = arena_array(scratch, l->n_hosts, sizeof(bool));
-	bool *is_marked = arena_array(scratch, l->n_hosts, sizeof(bool));
+	uint8_t *found = arena_array(scratch, l->n_hosts, 1);
+	uint8_t *marked = arena_array(scratch, l->n_hosts, 1);
 	struct listing to = {arena, {.arena = scratch}, all, 0};
 
 	all->index.arena = arena;
 	all->key_lengths = arena_array(arena, l->n_hosts, sizeof(uint64_t));
-	for (int host = 0; host < (int)l->n_hosts; host++) {
-		const struct config_host *h = &l->hosts[host];
-
-		to.host = (size_t)host;
-		for (size_t i = 0; i < h->n_routes; i++) {
-			const struct config_route *r = &l->routes[h->routes[i]];
-
-			if (!access_is_block(r) && !r->has_unknown_rules &&
-				!(r->middleware && r->middleware->protects))
-				continue;
-			add_route(&to, l, host, r);
-			/* A site can replace a router for any path. */
-			has_rules[host] |=
-				all->key_lengths[host] || i >= h->n_routes - h->n_discovered;
-		}
-	}
+	for (int host = 0; host < (int)l->n_hosts; host++)
+		found[host] = list_host(&to, l, host);
 	/* The requests of a host can also take the routes of the less specific ones. */
 	for (int host = 0; host < (int)l->n_hosts; host++) {
-		int at = host;
+		uint8_t of_chain = 0;
 
-		while (at >= 0 && !has_rules[at])
-			at = l->hosts[at].next;
-		for (int k = host; at >= 0 && k >= 0 && !is_marked[k]; k = l->hosts[k].next) {
-			mark_routes(l, &l->hosts[k]);
-			is_marked[k] = true;
+		for (int at = host; at >= 0; at = l->hosts[at].next)
+			of_chain |= found[at];
+		for (int at = host; at >= 0 && of_chain & ~marked[at]; at = l->hosts[at].next) {
+			mark_routes(l, &l->hosts[at], of_chain);
+			marked[at] |= of_chain;
 		}
 	}
 	return all;

@@ -20,7 +20,7 @@ struct protected_paths {
 /* Returns the path that a condition on the path names, or the literal start of its regular expression. */
 struct span protected_path_of(const struct config_condition *c);
 
-/* Also sets `may_get_rules` in the routes that need the test. l->access must have its `rewrites`. */
+/* Also sets `may_get_rules` and `may_keep_routers` in the routes. l->access must have its `rewrites`. */
 const struct protected_paths *protected_paths_new(
 	struct arena *arena, struct arena *scratch, const struct config_listener *l);
 

@@ -203,6 +203,31 @@ static int lacks_route_rule(const struct search *s, size_t i)
 	return kind != ACCESS_NOTHING ? kind : lacks_host_rule(s);
 }
 
+/* Announcements do not say which rule replaces which, so any rule of the same kind is enough. */
+static int lacks_inherited_rule(const struct search *s, const struct announced_route *heir)
+{
+	struct access_comparison c = {.have = s->request->rules, .policy = ACCESS_SAME_NUMBER};
+	struct route_candidates below;
+	struct access_rule rule;
+
+	if (!(heir->flags & ANNOUNCED_INHERITS) || heir->flags & ANNOUNCED_DISCOVERED)
+		return ACCESS_NOTHING;
+	route_table_find_below(s->source->table, &s->request->query, heir, &below);
+	for (size_t i = 0; i < below.n; i++) {
+		const struct announced_route *r = below.all[i];
+
+		c.want = access_of_entry(r);
+		if (!protected_routes_counts(r) ||
+			!(s->is_same_listener || extends_to_others(s, r)))
+			continue;
+		for (size_t at = 0; access_next(&c.want, &at, &rule);)
+			if (rule.kind < ANNOUNCED_RULE_CLIENT_CERT &&
+				access_keeps(&c, &rule) != ACCESS_YES)
+				return rule.kind;
+	}
+	return ACCESS_NOTHING;
+}
+
 /* A source's own discovered routes must not hide its configured ones, so it is searched twice. */
 static bool search_source(struct search *s, bool with_discovered, struct protecting_route *ret)
 {
@@ -216,6 +241,8 @@ static bool search_source(struct search *s, bool with_discovered, struct protect
 		*ret = (struct protecting_route){s->source, r, ACCESS_NOTHING};
 		if (with_discovered == ((r->flags & ANNOUNCED_DISCOVERED) != 0))
 			ret->kind = lacks_route_rule(s, i);
+		if (ret->kind == ACCESS_NOTHING && !with_discovered)
+			ret->kind = lacks_inherited_rule(s, r);
 		if (ret->kind != ACCESS_NOTHING)
 			return true;
 	}

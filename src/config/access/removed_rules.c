@@ -2,6 +2,7 @@
  * names, and for each condition that may decide between routes. */
 #include "config/access/removed_rules.h"
 
+#include "config/access/inheritance.h"
 #include "config/access/listing.h"
 #include "config/access/prepare.h"
 #include "config/access/table.h"
@@ -260,6 +261,8 @@ struct outcome {
 	const struct announced_route *entry;
 	const struct config_route *route;
 	struct access_set rules;
+	struct access_rule
+		with_inherited[2 * INHERITANCE_MATCHES_MAX]; /* `rules` may refer to it */
 };
 
 static enum route_test holds(void *arg, const struct announced_route *route)
@@ -273,6 +276,31 @@ static struct route_query query_of(const struct sample *s)
 	return (struct route_query){.host = span_str(s->host->pattern), .path = span_str(s->path)};
 }
 
+static struct inheritance_match match_of(const struct announced_route *e)
+{
+	return (struct inheritance_match){route_of(e), HOSTNAME_SIZE - strlen(e->pattern)};
+}
+
+static void add_inherited(struct outcome *o, const struct route_query *query)
+{
+	struct inheritance h = {o->at->listener, o->route, 1, {match_of(o->entry)}};
+	struct access_list *list = &o->rules.of_route;
+	const struct access_rule *rule;
+	struct route_candidates below;
+
+	if (!o->route->may_inherit || list->n > INHERITANCE_MATCHES_MAX)
+		return;
+	route_table_find_below(o->at->table, query, o->entry, &below);
+	for (size_t i = 0; i < below.n && h.n < INHERITANCE_MATCHES_MAX; i++)
+		h.all[h.n++] = match_of(below.all[i]);
+	for (size_t i = 0; i < list->n; i++)
+		o->with_inherited[i] = list->rules[i];
+	list->rules = o->with_inherited;
+	for (struct inheritance_cursor at = {0};
+		list->n < 2 * INHERITANCE_MATCHES_MAX && (rule = inheritance_next(&h, &at));)
+		o->with_inherited[list->n++] = *rule;
+}
+
 /* Returns false if the request gets no route, or only a redirect. */
 static bool follow(const struct listed *l, struct sample s, struct outcome *ret)
 {
@@ -284,10 +312,13 @@ static bool follow(const struct listed *l, struct sample s, struct outcome *ret)
 	route_table_find(l->table, &query, &found);
 	if (!found.is_routed)
 		return false;
-	*ret = (struct outcome){l, found.all[0], route_of(found.all[0]),
-		access_of_host(l->listener, route_of(found.all[0]),
-			access_client_policy(l->listener, query.host))};
+	ret->at = l;
+	ret->entry = found.all[0];
+	ret->route = route_of(found.all[0]);
+	ret->rules = access_of_host(
+		l->listener, ret->route, access_client_policy(l->listener, query.host));
 	ret->rules.of_listener = l->listener->access->all;
+	add_inherited(ret, &query);
 	return !config_route_is_redirect(ret->route);
 }
 

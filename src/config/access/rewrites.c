@@ -6,6 +6,8 @@
 
 #include <stdio.h>
 
+enum { ROUTE_LIST_MAX = 32 };
+
 /* --- the paths that a route can produce --- */
 
 static void set_reach(struct reach *reach, const char *start, bool is_whole, bool is_moved)
@@ -45,10 +47,7 @@ static void substitute(
 {
 	const char *pattern = regex_pattern(sub->pattern);
 	int n = pattern[0] == '^' ? (int)strcspn(sub->replacement, "$") : 0;
-	const char *sample =
-		reach->is_whole ? reach->start : arena_printf(arena, "%s/~0/a.b", reach->start);
 
-	reach->may_miss = regex_match(sub->pattern, span_str(sample)) != REGEX_MATCH;
 	set_reach(reach, arena_printf(arena, "%.*s", n, sub->replacement), false, false);
 }
 
@@ -191,11 +190,11 @@ static const char *added_by(struct arena *arena, const struct config_listener *l
 static bool is_protected(const struct config_route *r)
 {
 	return !r->closed && (config_route_has_backends(r) || config_route_refuses(r)) &&
-	       r->rules.n > 0;
+	       (r->rules.n > 0 || r->may_inherit || r->may_keep_routers);
 }
 
-const struct config_route *rewrites_find_carrier(
-	const struct rewrites *w, int host, const char *path)
+/* Returns the backend route with the longest prefix of the path, or NULL. */
+static const struct config_route *find_carrier(const struct rewrites *w, int host, const char *path)
 {
 	for (int at = host; at >= 0; at = w->listener->hosts[at].next)
 		for (size_t n = strlen(path) + 1; n-- > 0;) {
@@ -222,11 +221,10 @@ bool rewrites_describe(const struct rewrites *w, int host, const struct config_r
 
 	if (!is_protected(route))
 		return false;
-	carrier = config_route_has_backends(route) ? route
-						   : rewrites_find_carrier(w, host, route->path);
+	carrier = config_route_has_backends(route) ? route : find_carrier(w, host, route->path);
 	ret->route = route;
 	ret->carrier = carrier;
-	ret->host = host;
+	ret->rules = access_of_route(route);
 	ret->is_moved = carrier && reach_at(w, carrier)->moved_to;
 	snprintf(ret->path, sizeof(ret->path), "%s%s",
 		ret->is_moved ? reach_at(w, carrier)->moved_to : "",
@@ -292,36 +290,32 @@ static bool is_published(const struct rewrites *w, const struct config_route *op
 		return false;
 	if (g->route->match && is_steerable(g->route->match))
 		return false;
-	if (path.n == 0)
-		return reach->is_fixed;
 	if (!span_eq(path, span_str(reach->literal)))
 		return false;
 	/* A prefix that becomes the protected path itself, with or without a slash, singles out no page. */
 	return reach->is_fixed || (g->path[0] && path.n > strlen(g->path) + 1);
 }
 
-enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct config_route *open,
+unsigned rewrites_judge(const struct rewrites *w, const struct config_route *open,
 	const struct reach *reach, const struct protected_target *g, struct span path)
 {
-	struct access_set have = access_of_route(open), want = access_of_route(g->route);
+	struct access_set have = access_of_route(open);
 	/* The reach is an estimate, so a request in the protected path counts even outside it. */
-	bool is_specific = g->path[0]
-				   ? path.n > 0 || overlaps(reach, g->path)
-				   : g->route->match && tests_reached_path(g->route->match, reach);
+	bool is_specific =
+		g->path[0] || (g->route->match && tests_reached_path(g->route->match, reach));
 
 	if (open == g->route || (g->is_moved && open == g->carrier) ||
-		!(is_specific || (!g->path[0] && exposes_all(reach, g))))
-		return REWRITE_PASSES;
+		!(is_specific || exposes_all(reach, g)))
+		return 0;
 	/* A route with access control of its own may replace that of a rule for all paths, or of a rule
 	 * that its rewrite aims at. */
 	if ((!is_specific || (g->path[0] && is_within(reach, g->path))) &&
-		(config_route_refuses(g->route) ? access_admits_few(have)
-						: access_lacks(want, have, ACCESS_SAME_ADMISSION)))
-		return REWRITE_PASSES;
-	if (access_lacks(have, want, ACCESS_SAME_RULES) && !is_published(w, open, reach, g, path))
-		return REWRITE_REFUSED;
-	return is_specific && access_lacks(have, want, ACCESS_SAME_LIMIT_KINDS) ? REWRITE_LIMITED
-										: REWRITE_PASSES;
+		(config_route_refuses(g->route)
+				? access_admits_few(have)
+				: access_lacks(g->rules, have, ACCESS_SAME_ADMISSION)))
+		return 0;
+	return (is_published(w, open, reach, g, path) ? 0 : ACCESS_ANY_RULE) |
+	       (is_specific ? ACCESS_LIMIT : 0);
 }
 
 /* --- indexes --- */
@@ -334,8 +328,9 @@ const struct route_list *route_list_find(
 	return found == CONFIG_INDEX_NONE ? NULL : *(const struct route_list **)found;
 }
 
-void route_list_add(struct config_index *index, size_t scope, const char *key,
-	const struct config_route *route, int host)
+/* Copies the key. */
+static void route_list_add(
+	struct config_index *index, size_t scope, const char *key, const struct config_route *route)
 {
 	size_t found = config_index_find(index, scope, span_str(key));
 	struct route_list **first, *entry;
@@ -344,11 +339,10 @@ void route_list_add(struct config_index *index, size_t scope, const char *key,
 		found = config_index_add(index, scope, span_str(arena_strdup(index->arena, key)),
 			(uintptr_t)arena_alloc(index->arena, sizeof(struct route_list *)));
 	first = (struct route_list **)found;
-	if (*first && ((*first)->length == ROUTE_LIST_MAX ||
-			      ((*first)->route == route && (*first)->host == host)))
+	if (*first && ((*first)->length == ROUTE_LIST_MAX || (*first)->route == route))
 		return;
 	entry = arena_alloc(index->arena, sizeof(*entry));
-	*entry = (struct route_list){*first, route, host, *first ? (*first)->length + 1 : 1};
+	*entry = (struct route_list){*first, route, *first ? (*first)->length + 1 : 1};
 	*first = entry;
 }
 
@@ -377,7 +371,7 @@ static void index_moved(struct rewrites *w, int host)
 			route_list_add(&w->moved,
 				rewrites_scope(w, host,
 					w->servers[config_route_backend(g.carrier, k)].group),
-				g.path, g.carrier, host);
+				g.path, g.carrier);
 		if (strlen(g.path) > w->longest_moved)
 			w->longest_moved = strlen(g.path);
 	}

@@ -1,12 +1,11 @@
-/* Decides whether a rewritten path reaches what another route's rule protects. The workers refuse
- * or limit such requests (runtime/access/rewritten.h), and -c warns about the refusals. */
+/* Decides whether a rewritten path reaches what another route's rule protects. The workers add that rule
+ * to such requests (runtime/access/rewritten.h). */
 #ifndef CONFIG_ACCESS_REWRITES_H
 #define CONFIG_ACCESS_REWRITES_H
 
 #include "config/access/server_sets.h"
 #include "config/middleware/settings.h"
 #include "config/reader/index.h"
-#include "config/reader/reader.h"
 
 /* The paths that a route can send to its servers. They exclude a prefix that the listener adds to
  * all paths, because that cannot turn one route's path into another's. */
@@ -22,7 +21,6 @@ struct reach {
 	bool is_fixed;	     /* the rewrite is meant to have no other result */
 	/* The reach of requests that the last `regex` does not match; NULL without a `regex`. */
 	const struct reach *unmatched;
-	bool may_miss; /* that `regex` does not seem to match every path; only for warnings */
 };
 
 /* A route that refuses or limits requests for some servers. */
@@ -30,16 +28,14 @@ struct protected_target {
 	const struct config_route *route;
 	/* The route itself or, for a refusal, the one that would otherwise get its path. May be NULL. */
 	const struct config_route *carrier;
-	int host;
+	struct access_set rules;	   /* that its requests meet */
 	bool is_moved;			   /* the carrier is */
 	char path[2 * ANNOUNCED_PATH_MAX]; /* as the servers see it */
 };
 
-/* A list of routes, each with one of its hosts. */
 struct route_list {
 	const struct route_list *next;
 	const struct config_route *route;
-	int host;
 	unsigned length;
 };
 
@@ -60,7 +56,7 @@ const struct rewrites *rewrites_new(const struct config *c, struct arena *scratc
 	const struct config_listener *l, const struct server_set *servers);
 
 /* Returns the path that a route's servers get for a plain path, in `arena`. Sets *ret_missed as
- * rewritten_evades_rule() needs it. */
+ * rewritten_find_rules() needs it. */
 const char *rewrites_apply(struct arena *arena, const struct config_listener *l,
 	const struct config_route *route, const char *path, unsigned *ret_missed);
 
@@ -68,39 +64,19 @@ const char *rewrites_apply(struct arena *arena, const struct config_listener *l,
 bool rewrites_describe(const struct rewrites *w, int host, const struct config_route *route,
 	struct protected_target *ret);
 
-enum rewrite_verdict { REWRITE_PASSES, REWRITE_LIMITED, REWRITE_REFUSED };
-
-/* Decides about requests that `open` rewrites to the protected path, if both have the same servers.
- * `path` is one request's rewritten path. If it is empty, the verdict is for all of `reach`. */
-enum rewrite_verdict rewrites_judge(const struct rewrites *w, const struct config_route *open,
+/* Returns the classes of g->rules that apply to a request which `open` has rewritten to `path`, if both have the
+ * same servers. */
+unsigned rewrites_judge(const struct rewrites *w, const struct config_route *open,
 	const struct reach *reach, const struct protected_target *g, struct span path);
 
-/* Returns the backend route with the longest prefix of the path, or NULL. */
-const struct config_route *rewrites_find_carrier(
-	const struct rewrites *w, int host, const char *path);
-
-/* Combines a host and a server group, which may be w->n_backends, into a scope of an index. */
+/* Combines a host and a server group into a scope of an index. */
 static inline size_t rewrites_scope(const struct rewrites *w, int host, size_t group)
 {
-	return (size_t)host * (w->n_backends + 1) + group;
+	return (size_t)host * w->n_backends + group;
 }
 
 /* Returns a list in an index, or NULL. */
 const struct route_list *route_list_find(
 	const struct config_index *index, size_t scope, struct span key);
-
-/* Adds to a list in an index, unless that has ROUTE_LIST_MAX entries. Copies the key. */
-enum { ROUTE_LIST_MAX = 32 };
-void route_list_add(struct config_index *index, size_t scope, const char *key,
-	const struct config_route *route, int host);
-
-struct refused_rewrite {
-	const struct refused_rewrite *next;
-	const struct config_route *route, *owner;
-};
-
-/* Returns the routes whose rewritten requests can be refused. Warns about the configured ones. */
-const struct refused_rewrite *rewrites_list_refused(
-	struct config_reader *r, const config_setting_t *routes, const struct rewrites *w);
 
 #endif

@@ -116,6 +116,21 @@ bool server_sets_overlap(const struct server_set *a, const struct server_set *b)
 	return a == b;
 }
 
+bool server_sets_lead_to(const struct server_set *all, const struct config_route *r, int backend,
+	bool sees_containers)
+{
+	for (size_t i = 0; i < config_route_n_backends(r); i++) {
+		int own = config_route_backend(r, i);
+
+		if (own == backend ||
+			(server_sets_overlap(&all[own], &all[backend]) &&
+				(sees_containers ||
+					(!all[own].is_discovered && !all[backend].is_discovered))))
+			return true;
+	}
+	return false;
+}
+
 bool server_sets_are_shared(
 	const struct server_set *all, const struct config_route *a, const struct config_route *b)
 {

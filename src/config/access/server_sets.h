@@ -33,6 +33,11 @@ static inline int server_sets_backend(const struct config_route *r, size_t i)
 bool server_sets_are_shared(
 	const struct server_set *all, const struct config_route *a, const struct config_route *b);
 
+/* Tests whether a route leads to a server of a backend. The addresses of containers count only with `sees_containers`,
+ * because they must not decide whether a file loads. */
+bool server_sets_lead_to(const struct server_set *all, const struct config_route *r, int backend,
+	bool sees_containers);
+
 /* Tests whether two addresses lead to one server. All usual names of this machine are equal. */
 bool server_address_eq(const struct addr *a, const struct addr *b);
 

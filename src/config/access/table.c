@@ -149,6 +149,7 @@ struct search {
 	struct hit possible[ROUTE_CANDIDATES_MAX];
 	size_t n_possible;
 	bool is_complete;
+	struct hit heir; /* if it is set, each route below it that matches counts as possible */
 };
 
 static bool is_discovered(struct hit h)
@@ -210,8 +211,13 @@ static void consider(struct search *s, struct hit h)
 	if ((q->skips_discovered && is_discovered(h)) || !has_path(r, q->path) ||
 		!outranks(h, *best))
 		return;
+	if (s->heir.entry && (r->rules.n == 0 || is_discovered(h) || h.depth > s->heir.depth ||
+				     !outranks(s->heir, h)))
+		return;
 	if (r->condition && q->test)
 		test = q->test(q->arg, r);
+	if (s->heir.entry && test == ROUTE_TEST_HOLDS)
+		test = ROUTE_TEST_UNKNOWN;
 	if (test == ROUTE_TEST_HOLDS)
 		*best = h;
 	else if (test == ROUTE_TEST_UNKNOWN && s->n_possible < ROUTE_CANDIDATES_MAX)
@@ -266,10 +272,10 @@ static void collect(const struct search *s, struct route_candidates *ret)
 		ret->all[ret->n++] = &s->certain[!winner].entry->route;
 }
 
-void route_table_find(
-	const struct route_table *t, const struct route_query *q, struct route_candidates *ret)
+static void search_table(
+	const struct route_table *t, struct search *s, struct route_candidates *ret)
 {
-	struct search s = {.query = q, .is_complete = true};
+	const struct route_query *q = s->query;
 	const struct entry *rules = NULL;
 
 	for (size_t i = 0; i <= q->host.n; i++) {
@@ -281,9 +287,27 @@ void route_table_find(
 			continue;
 		rules = rules ? rules : h->rules;
 		if (h->routes)
-			search_host(t, h, i, &s);
+			search_host(t, h, i, s);
 	}
 	ret->host_rules = rules ? rules->route.rules : span_str("");
 	ret->host_entry = rules ? &rules->route : NULL;
-	collect(&s, ret);
+	collect(s, ret);
+}
+
+void route_table_find(
+	const struct route_table *t, const struct route_query *q, struct route_candidates *ret)
+{
+	search_table(t, &(struct search){.query = q, .is_complete = true}, ret);
+}
+
+void route_table_find_below(const struct route_table *t, const struct route_query *q,
+	const struct announced_route *heir, struct route_candidates *ret)
+{
+	size_t depth = q->host.n - strlen(heir->pattern + (heir->pattern[0] == '*'));
+
+	search_table(t,
+		&(struct search){.query = q,
+			.is_complete = true,
+			.heir = {(const struct entry *)heir, depth}},
+		ret);
 }

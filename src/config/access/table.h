@@ -52,6 +52,11 @@ struct route_candidates {
 void route_table_find(
 	const struct route_table *t, const struct route_query *q, struct route_candidates *ret);
 
+/* Lists the configured routes with a rule that `heir`, which the query has found, may inherit from: those that may match
+ * too, and whose host is at least as specific. */
+void route_table_find_below(const struct route_table *t, const struct route_query *q,
+	const struct announced_route *heir, struct route_candidates *ret);
+
 static inline struct access_set route_candidate_rules(const struct route_candidates *c, size_t i)
 {
 	return access_decode(c->host_rules, c->all[i]->rules);

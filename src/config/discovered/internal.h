@@ -10,7 +10,8 @@
  *    The optional `empty_backends` names the backends of services whose containers are down.
  *    The optional `restart_waits` gives each `backend` its restart_wait in `ms`, and creates it if necessary.
  *    A router that is away names one of them in `awaits`, and then keeps its `nodes`.
- *    The optional `protects` marks a router whose middleware has an access rule, or may have one. */
+ *    The optional `protects` marks a router whose middleware has an access rule, or may have one.
+ *    The optional `keeps` lists the hosts on which a router keeps the access rules of its service's other routers. */
 #ifndef CONFIG_DISCOVERED_INTERNAL_H
 #define CONFIG_DISCOVERED_INTERNAL_H
 

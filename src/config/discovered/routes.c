@@ -189,6 +189,21 @@ static void read_awaited(struct adding *a, const config_setting_t *s, struct con
 	route->n_nodes = n;
 }
 
+static void read_kept_hosts(
+	struct adding *a, const config_setting_t *list, struct config_route *route)
+{
+	route->may_inherit = length_of(list) > 0 && a->listener->mode == MODE_HTTP;
+	route->other_names = arena_array(a->own.arena, length_of(list), sizeof(char *));
+	for (unsigned i = 0; route->may_inherit && i < length_of(list); i++) {
+		char name[HOSTNAME_SIZE];
+
+		if (hostname_normalize(
+			    span_str(string_of(config_setting_get_elem(list, i))), name) > 0)
+			route->other_names[route->n_other_names++] =
+				arena_strdup(a->own.arena, name);
+	}
+}
+
 /* discovered.conf has only the text. */
 static enum config_closed_by closed_by_of(const char *stored)
 {
@@ -235,6 +250,7 @@ static bool read_format_2(struct adding *a, const config_setting_t *s, struct co
 		read_awaited(a, s, ret);
 	} else {
 		open_route(a, config_member(s, "then"), ret);
+		read_kept_hosts(a, config_member(s, "keeps"), ret);
 	}
 	ret->has_unknown_rules =
 		ret->closed && !ret->has_middleware_loaded &&

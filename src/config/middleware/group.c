@@ -131,10 +131,8 @@ static void read_uses(
 	}
 	m->uses = arena_array(r->arena, n, key.size);
 	m->n_uses = n;
-	for (size_t i = 0; i < n; i++) {
+	for (size_t i = 0; i < n; i++)
 		m->uses[i] = all[i];
-		m->protects |= all[i]->protects;
-	}
 }
 
 /* --- groups --- */
@@ -195,7 +193,6 @@ static void read_key(struct config_reader *r, const config_setting_t *s, void *t
 			continue;
 		config_read_key(r, s, &t->key, config_middleware_add_settings(r->arena, m, t));
 		m->has_key[i] = !t->key.can_be_off || config_boolean(s) != 0;
-		m->protects |= t->rule_class & ACCESS_ANY_RULE && config_middleware_has(m, i);
 	}
 }
 

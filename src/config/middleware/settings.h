@@ -101,7 +101,6 @@ struct config_middleware {
 	 * that config/sites/inherit.c adds. */
 	const struct config_middleware **uses;
 	size_t n_uses;
-	bool protects; /* this group or one that it uses restricts access */
 	bool has_key[CONFIG_TYPES_MAX];
 	struct config_own_settings *own; /* of the types with a settings_size */
 
@@ -153,6 +152,9 @@ const char *config_next_identity_header(const struct config_middleware *m, size_
 
 /* Returns the enum access_class of each type in the group itself. */
 unsigned config_middleware_classes(const struct config_middleware *m);
+
+/* Tests whether a group, which may be NULL, or one that it uses has a login or an address list. */
+bool config_middleware_protects(const struct config_middleware *m);
 
 /* Tests whether one of two groups comes from a container's labels. */
 static inline bool config_either_is_label(

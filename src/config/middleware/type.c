@@ -44,6 +44,14 @@ unsigned config_middleware_classes(const struct config_middleware *m)
 	return classes;
 }
 
+bool config_middleware_protects(const struct config_middleware *m)
+{
+	for (size_t i = 0; m && i <= m->n_uses; i++)
+		if (config_middleware_classes(i < m->n_uses ? m->uses[i] : m) & ACCESS_ANY_RULE)
+			return true;
+	return false;
+}
+
 const struct config_middleware_type *config_middleware_admission(const struct config_middleware *m)
 {
 	for (size_t i = config_n_types; i-- > 0;) {

@@ -1,6 +1,7 @@
 #include "config/routing/condition.h"
 
 #include "base/redact.h"
+#include "http/bytes.h"
 
 #include <stdio.h>
 
@@ -112,21 +113,33 @@ const char *condition_describe(struct arena *arena, const struct config_conditio
 	return line.buf;
 }
 
-bool condition_tests_client(const struct config_condition *c)
+bool condition_tests(const struct config_condition *c, enum condition_kind kind)
 {
 	for (size_t i = 0; i < c->n_children; i++)
-		if (condition_tests_client(&c->children[i]))
+		if (condition_tests(&c->children[i], kind))
 			return true;
-	return c->kind == CONDITION_CLIENT || c->kind == CONDITION_HEADER ||
-	       c->kind == CONDITION_COOKIE;
+	return c->kind == kind;
+}
+
+bool condition_tests_client(const struct config_condition *c)
+{
+	return condition_tests(c, CONDITION_CLIENT) || condition_tests(c, CONDITION_HEADER) ||
+	       condition_tests(c, CONDITION_COOKIE);
 }
 
 bool condition_tests_url(const struct config_condition *c)
 {
-	for (size_t i = 0; i < c->n_children; i++)
-		if (condition_tests_url(&c->children[i]))
-			return true;
-	return c->kind == CONDITION_HOST || c->kind == CONDITION_PATH;
+	return condition_tests(c, CONDITION_HOST) || condition_tests(c, CONDITION_PATH);
+}
+
+bool condition_is_secret(const struct config_condition *c)
+{
+	struct span value = http_trim(span_str(c->value ? c->value + (c->value[0] == '^') : ""));
+
+	if (!c->name || c->kind == CONDITION_UP)
+		return false;
+	return c->variable || (value.n > 0 && redact_is_secret_name(span_str(c->name)) &&
+				      !http_is(value, "bearer") && !http_is(value, "basic"));
 }
 
 void condition_mark_backends(const struct config_condition *c, bool *used)

@@ -49,6 +49,12 @@ const char *condition_describe(struct arena *arena, const struct config_conditio
 /* Returns whether the condition can tell clients apart, by address, header or cookie. */
 bool condition_tests_client(const struct config_condition *c);
 
+/* Returns whether the condition has a test of this kind. */
+bool condition_tests(const struct config_condition *c, enum condition_kind kind);
+
+/* Returns whether a test of a header, a cookie or a parameter needs a value that a stranger does not know. */
+bool condition_is_secret(const struct config_condition *c);
+
 /* Returns whether the condition tests the host or the path. */
 bool condition_tests_url(const struct config_condition *c);
 

@@ -1,5 +1,6 @@
 #include "config/routing/stars.h"
 
+#include "config/middleware/settings.h"
 #include "config/reader/index.h"
 #include "config/reader/keys.h"
 #include "config/routing/check.h"
@@ -17,13 +18,6 @@ const char *config_without_star(struct arena *a, const char *path)
 	return arena_printf(a, "%.*s", (int)strlen(path) - 2, path);
 }
 
-void config_leave_out(struct arena *a, struct config_route *route)
-{
-	route->star = STAR_LEFT_OUT;
-	route->path = arena_printf(
-		a, "%.*s/*", (int)strlen(route->path) - text_ends(route->path, "/"), route->path);
-}
-
 /* Looks at the text too, because %2A is a literal star. */
 static void remove_star(
 	struct config_reader *r, const config_setting_t *s, struct config_route *route)
@@ -32,13 +26,12 @@ static void remove_star(
 	const char *plain = key && config_without_star(r->scratch, config_setting_get_string(key))
 				    ? config_without_star(r->arena, route->path)
 				    : NULL;
-	bool has_rule = access_is_restricted(route);
 
 	config_warn_other_stars(r, s, plain != NULL);
 	if (!plain)
 		return;
 	route->path = plain;
-	route->star = route->is_public || has_rule ? STAR_APPLIES : STAR_APPLIES_IF_SAFE;
+	route->is_starred = true;
 	if (route->exact)
 		config_warning(
 			r, key, "covers nothing below this path, despite the *; remove exact");
@@ -77,18 +70,19 @@ static void avoid_twin(struct config_reader *r, const config_setting_t *s,
 {
 	const struct config_route *twin = find_twin(taken, route);
 	const config_setting_t *key = config_member(s, "path");
+	bool is_taken;
 
 	if (!twin)
 		return;
 	if (!text_ends(route->path, "/"))
 		route->path = arena_printf(r->arena, "%s/", route->path);
-	if (find_twin(taken, route))
-		config_leave_out(r->arena, route);
+	is_taken = find_twin(taken, route) != NULL;
+	if (is_taken)
+		route->path = arena_printf(r->arena, "%s*", route->path);
 	config_warning(r, key,
 		"means the same path as the route at line %d%s, so this one %s; merge the two",
 		twin->line, twin->of_file,
-		route->star == STAR_LEFT_OUT ? "is left out"
-					     : "only takes the requests below that path");
+		is_taken ? "only matches a literal *" : "only takes the requests below that path");
 }
 
 /* An entry that would leave its site by losing the slash and the star takes the site's path. */
@@ -101,8 +95,6 @@ static void stay_within(const struct config_route *site, struct config_route *en
 	rest = site->path + strlen(entry->path);
 	if (text_eq(rest, "/") || text_eq(rest, "/*"))
 		entry->path = site->path;
-	if (site->star == STAR_LEFT_OUT)
-		entry->star = STAR_LEFT_OUT;
 }
 
 /* Lets the rule of an entry apply whose path, with a final slash, is that of its site. The site becomes a prefix,
@@ -110,10 +102,12 @@ static void stay_within(const struct config_route *site, struct config_route *en
 static bool outrank_site(struct arena *a, const struct config_index *taken,
 	struct config_route *site, const struct config_route *entry)
 {
+	bool has_rule = entry->is_public || config_middleware_protects(entry->middleware) ||
+			config_route_refuses(entry);
 	struct config_route prefix = *site;
 
 	prefix.all_endings = true;
-	if (entry->star != STAR_APPLIES || entry->exact || !text_ends(entry->path, "/") ||
+	if (!has_rule || entry->exact || !text_ends(entry->path, "/") ||
 		find_twin(taken, entry) != site)
 		return false;
 	prefix.selector = arena_printf(a, "*%s", site->match ? site->selector : "");
@@ -132,10 +126,10 @@ void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
 
 	for (size_t i = 0; i < n; i++) {
 		remove_star(r, config_element(list, i), &routes[i]);
-		has_stars |= routes[i].star != STAR_NONE;
+		has_stars |= routes[i].is_starred;
 	}
 	for (size_t i = 0; has_stars && i < n; i++)
-		if (routes[i].star == STAR_NONE)
+		if (!routes[i].is_starred)
 			take_path(&taken, &routes[i]);
 	for (size_t i = 0; i < n; i++) {
 		const config_setting_t *s = config_element(list, i);
@@ -143,10 +137,10 @@ void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
 
 		if (!config_site_of(s))
 			site = route;
-		if (route->star == STAR_NONE)
+		if (!route->is_starred)
 			continue;
 		stay_within(site, route);
-		if (route->star != STAR_LEFT_OUT && !outrank_site(r->arena, &taken, site, route))
+		if (!outrank_site(r->arena, &taken, site, route))
 			avoid_twin(r, s, &taken, route);
 		take_path(&taken, route);
 	}

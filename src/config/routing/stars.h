@@ -14,8 +14,4 @@ const char *config_without_star(struct arena *a, const char *path);
 void config_resolve_stars(struct config_reader *r, const config_setting_t *list,
 	struct config_route *routes, size_t n);
 
-/* Keeps all requests from a starred route. Once the file has loaded, call access_refresh()
- * afterwards. */
-void config_leave_out(struct arena *a, struct config_route *route);
-
 #endif

@@ -51,7 +51,7 @@ size_t site_entry_above(const struct site *s, size_t i)
 /* As with unprotected routes, a star never keeps a file from loading. */
 static void report_case(const struct site *s, const struct config_route *entry, size_t other)
 {
-	bool has_star = entry->star != STAR_NONE || s->routes[other].star != STAR_NONE;
+	bool has_star = entry->is_starred || s->routes[other].is_starred;
 
 	(has_star ? config_warning : config_error)(s->reader, site_setting(s, other),
 		"differs only in letter case from the entry at line %d, whose access rules cover "

@@ -33,7 +33,6 @@ static void use_first(const struct site *s, size_t i, const struct config_middle
 			"expands to more than %d middleware", CONFIG_USES_MAX);
 	m->uses = all;
 	m->n_uses = n;
-	m->protects |= used->protects;
 }
 
 /* --- copying settings --- */
@@ -55,7 +54,6 @@ static void copy_type(struct arena *arena, struct config_middleware *to,
 	else
 		config_copy_key(&t->key, to, from);
 	to->has_key[type] = from->has_key[type];
-	to->protects |= (t->rule_class & ACCESS_ANY_RULE) != 0;
 	to->limit.rate.is_inherited |= t->kind == ANNOUNCED_RULE_RATE_LIMIT;
 	to->in_flight.rate.is_inherited |= t->kind == ANNOUNCED_RULE_IN_FLIGHT;
 	to->challenge.rate.is_inherited |= t->kind == ANNOUNCED_RULE_CHALLENGE;
@@ -90,7 +88,7 @@ static const struct config_middleware *opened(const struct site *s,
 	for (size_t i = 0; i < config_n_types; i++)
 		has_dropped |=
 			public_drops(config_middleware_types[i]) && config_middleware_has(named, i);
-	if (!has_dropped && !named->protects)
+	if (!has_dropped && !config_middleware_protects(named))
 		return named;
 	rest = config_middleware_new(s->reader);
 	for (size_t i = 0; i < config_n_types; i++)
@@ -179,15 +177,17 @@ static void keep_rules_above(
 		struct config_middleware *m;
 
 		/* The access rules of a public entry replace the site's, and only for that entry. */
-		if (!from->protects || s->routes[at].is_public)
+		if (!config_middleware_protects(from) || s->routes[at].is_public)
 			continue;
 		m = group_of(s->reader, entry);
-		entry->inherits_from_star |= s->routes[at].star != STAR_NONE;
+		entry->inherits_from_star |= s->routes[at].is_starred;
+		if (entry->above == -(int)i)
+			entry->above = (int)at - (int)i;
 		for (size_t k = 0; k < config_n_types; k++)
 			if (config_middleware_types[k]->rule_class & ACCESS_ANY_RULE)
 				inherit_type(s, i, m, from, k);
 		for (size_t k = from->n_uses; k-- > 0;)
-			if (from->uses[k]->protects && !uses(m, from->uses[k]))
+			if (config_middleware_protects(from->uses[k]) && !uses(m, from->uses[k]))
 				inherit_named(s, i, from->uses[k]);
 	}
 }
@@ -198,6 +198,7 @@ static void complete_site(const struct site *s)
 
 	for (size_t i = 1; i < s->n; i++) {
 		s->routes[i].nesting = (unsigned)i;
+		s->routes[i].above = -(int)i;
 		if (s->routes[i].middleware)
 			written[i] = *s->routes[i].middleware;
 		if (adds_rule(&s->routes[i]) || restores_rule(s, &s->routes[i]))

@@ -22,18 +22,8 @@ static int run_check(struct import *im, FILE *conf, FILE *messages)
 	return checker_run("-c", INPUT, (int[]){fileno(conf), -1, fileno(messages)});
 }
 
-/* Omits the warning's line number, because the comments about the differences will shift the output. */
-static void report_rewrite(struct import *im, const char *key)
-{
-	import_report(im, IMPORT_DIFFERS, result,
-		"%.*s: rewrites the path, so requests that would bypass the protection of another "
-		"route get 403 or its limits; `aegislb -c` shows the lines of both routes and the "
-		"fix",
-		(int)strcspn(key, ":"), key);
-}
-
-/* Returns the number of errors. Also reports the warning that a guard refuses rewritten requests, which
- * the original would serve. A line is "aegislb: FILE:LINE: KEY: MESSAGE". */
+/* Returns the number of errors. Also reports the rewritten requests that meet an access rule, which the original would
+ * serve without it. A line is "aegislb: FILE:LINE: KEY: MESSAGE". */
 static size_t report_errors(struct import *im, FILE *messages)
 {
 	char *line = NULL;
@@ -41,12 +31,18 @@ static size_t report_errors(struct import *im, FILE *messages)
 
 	rewind(messages);
 	while (getline(&line, &size, messages) > 0) {
-		char *text = strstr(line, INPUT), *relative;
+		char *text = strstr(line, INPUT), *relative, *rewritten;
 
 		line[strcspn(line, "\n")] = '\0';
-		if (text && strstr(text, CHECK_OUTPUT_REWRITE_REFUSED))
-			report_rewrite(im, strchr(text, ' ') + 1);
-		if (strstr(line, ": warning: ") || !text || !(text = strchr(text, ' ')))
+		/* The line numbers are left out, because the comments about the differences will shift the output. */
+		if (text && (rewritten = strstr(text, " " CHECK_OUTPUT_REWRITTEN)))
+			import_report(im, IMPORT_DIFFERS, result,
+				"%.*s is rewritten to a path that another route protects, and must "
+				"pass that "
+				"route's access rules; `aegislb -c` shows the lines of both routes",
+				(int)(rewritten - strchr(text, ' ') - 1), strchr(text, ' ') + 1);
+		if (strstr(line, ": warning: ") || strstr(line, ": note: ") || !text ||
+			!(text = strchr(text, ' ')))
 			continue;
 		n++;
 		relative = strstr(text, " /dev/"); /* the folder of INPUT */

@@ -324,8 +324,11 @@ bool middleware_set_host(struct http_exchange *x, struct span authority)
 
 /* --- rules of other routes --- */
 
+/* The ClientIP() of a router has no response of its own. */
 static enum middleware_result block(const struct middleware_call *call)
 {
+	if (!call->settings)
+		return middleware_refuse(call->x, 403, END_SOURCE_REFUSED, NULL);
 	http_respond_fixed(call->x, call->settings);
 	return MIDDLEWARE_RESPONDED;
 }
@@ -336,10 +339,11 @@ static struct http_chain_step step_of(
 	static const struct middleware_hooks block_hooks = {.on_request = block};
 	const struct http_chain_step *step =
 		http_chain_of(http_exchange_generation(x), x->listener, route)->steps;
+	bool is_block = added->rule.kind == ANNOUNCED_RULE_REFUSAL;
 
 	if (!added->rule.group)
 		return (struct http_chain_step){
-			.hooks = &block_hooks, .settings = &added->from->respond};
+			.hooks = &block_hooks, .settings = is_block ? &added->from->respond : NULL};
 	while (step->group != added->rule.group || step->shared_index != added->rule.type)
 		step++;
 	return *step;

@@ -26,9 +26,9 @@ bool http_client_gave_up(struct http_exchange *x)
 	       mono_diff_us(x->active, loop_now(x->conn->loop)) >= GAVE_UP_MS * 1000;
 }
 
-static bool is_refused_for(const struct http_exchange *x, enum added_reason reason)
+static bool is_refused_by_other_route(const struct http_exchange *x)
 {
-	return x->added_for == reason && x->chain && x->status != 0 &&
+	return x->added_for != ADDED_NEVER && x->chain && x->status != 0 &&
 	       (x->reason == END_ANSWERED || x->reason == END_UNAUTHORIZED ||
 		       x->reason == END_SOURCE_REFUSED);
 }
@@ -37,11 +37,9 @@ static bool has_failed(struct http_exchange *x, const struct config_route *route
 {
 	if (x->conn->is_check)
 		return false;
-	if (is_refused_for(x,
-		    ADDED_FOR_SPELLING)) /* even by a redirect to a login page, which breaks a script */
+	if (is_refused_by_other_route(
+		    x)) /* even by a redirect to a login page, which breaks a script */
 		return true;
-	if (is_refused_for(x, ADDED_FOR_ROUTER))
-		return x->status >= 400;
 	if (x->conn->hop && x->status == 503 && x->bytes_out < SIGNAL_BYTES)
 		return false; /* returned to the member, which may find another server */
 	if (x->reason == END_ANSWERED && x->folder.cause)
@@ -159,6 +157,27 @@ static void describe_spelling(
 				: "/...";
 }
 
+static void describe_inherited(
+	const struct http_exchange *x, struct failure_facts *facts, char *buf, size_t size)
+{
+	const struct config_route *from = http_chain_lender(x), *own = facts->route;
+
+	if (from->container && x->added_for == ADDED_FOR_ROUTE && own && !own->container) {
+		facts->key = FAILURE_KEY_ROUTER;
+		facts->detail = from->container;
+		return;
+	}
+	if (from->container)
+		snprintf(buf, size, "container %s", from->container);
+	else
+		snprintf(buf, size, "line %d%s", from->line, from->of_file ? from->of_file : "");
+	facts->key = x->added_for == ADDED_FOR_REWRITE ? FAILURE_KEY_REWRITE
+		     : from->container		       ? FAILURE_KEY_LABELS
+						       : FAILURE_KEY_INHERITED;
+	facts->blamed = 0;
+	facts->detail = buf;
+}
+
 static void describe_folder(const struct http_exchange *x, struct failure_facts *facts)
 {
 	if (x->reason == END_ANSWERED && x->folder.cause) {
@@ -224,12 +243,10 @@ void http_failure_of_exchange(struct http_exchange *x)
 	facts.peer = &x->conn->client;
 	facts.forwarding_header = x->is_request ? forwarding_header(&x->head) : NULL;
 	find_key(x, &facts);
-	if (is_refused_for(x, ADDED_FOR_SPELLING))
+	if (is_refused_by_other_route(x) && x->added_for == ADDED_FOR_SPELLING)
 		describe_spelling(x, &facts, url, sizeof(url));
-	if (is_refused_for(x, ADDED_FOR_ROUTER) && http_chain_lender(x)) {
-		facts.key = FAILURE_KEY_ROUTER;
-		facts.detail = http_chain_lender(x)->container;
-	}
+	else if (is_refused_by_other_route(x) && http_chain_lender(x))
+		describe_inherited(x, &facts, url, sizeof(url));
 	failure_report_add(x->conn->loop, &facts);
 }
 

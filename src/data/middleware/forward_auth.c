@@ -10,6 +10,7 @@
 #include "http/paths/readings.h"
 #include "http/rewrite.h"
 #include "runtime/access/added.h"
+#include "runtime/access/rewritten.h"
 #include "runtime/access/spellings.h"
 
 enum { CHECKS_MAX = 16 };
@@ -190,9 +191,17 @@ static void describe_request(const struct middleware_call *call, struct forward_
 	struct span path = x->added_for && http_chain_client_path(x, &(struct span){0})
 				   ? middleware_received_path(x)
 				   : request_path(x);
-	uint8_t uri[HTTP_HEAD_MAX];
-	struct wire_writer w = wire_write(uri, sizeof(uri));
+	uint8_t uri[HTTP_HEAD_MAX], alias[HTTP_HEAD_MAX];
+	struct wire_writer w = wire_write(alias, sizeof(alias));
 
+	/* The service may have rules for paths, so it must hear of the protected one. */
+	if (x->added_for == ADDED_FOR_REWRITE) {
+		rewritten_put_alias(
+			&w, http_exchange_listener(x), middleware_route(x), request_path(x));
+		edits->failed |= w.failed;
+		path = wire_written(&w) > 0 ? span_of(alias, wire_written(&w)) : span_str("/");
+	}
+	w = wire_write(uri, sizeof(uri));
 	if (auth->n_sent == 0)
 		wire_put_bytes(&w, path);
 	auth->n_checks = http_path_is_plain(path) ? 1 : put_reading(&w, path, auth->n_sent);

@@ -71,10 +71,11 @@ static enum middleware_result check_rules(struct http_exchange *x, struct span h
 
 	in.head = &x->head;
 	in.bytes = head;
-	if (rewritten_evades_rule(
-		    http_exchange_listener(x), x->route, middleware_missed_regexes(x), &in, &added))
+	rewritten_find_rules(
+		http_exchange_listener(x), x->route, middleware_missed_regexes(x), &in, &added);
+	if (added.has_failed)
 		return middleware_refuse(x, 403, END_REWRITE_REFUSED,
-			"the rewritten path is protected by another route");
+			"the rewritten path may be one that another route protects");
 	return middleware_borrow(x, &added);
 }
 

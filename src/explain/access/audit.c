@@ -64,7 +64,7 @@ static void search_file(struct audit *s)
 	for (struct route_ref w = {0}; audit_next(s->config, &w);) {
 		if (audit_is_candidate(w))
 			check_status_page(s, w);
-		if (audit_has_content(w.route))
+		if (access_has_content(w.route))
 			audit_check_proxy_lists(s, w);
 	}
 	audit_find_bypasses(s);
@@ -84,7 +84,6 @@ static void search(void *arg)
 	s->sample = arena_alloc(s->scratch, sizeof(*s->sample));
 	if (c->n_listeners > 0)
 		s->servers = c->listeners[0].access->servers;
-	audit_screen_stars(s);
 	search_file(s);
 	is_cut_short = !audit_spend(s, 0);
 
@@ -102,17 +101,14 @@ static void search(void *arg)
 
 static struct config *run_search(struct config *c, struct config_report *report, bool may_refuse)
 {
-	struct audit s = {
-		.config = c, .report = report, .may_refuse = may_refuse, .is_screening = true};
+	struct audit s = {.config = c, .report = report, .may_refuse = may_refuse};
 
 	if (!c)
 		return NULL;
 	s.last = &c->findings;
 	s.scratch = s.reported.arena = s.routes.arena = s.names.arena = arena_try_new();
-	/* Without a complete screening, a starred route could get past an access rule. */
 	if (!s.scratch || !arena_try_both(c->arena, s.scratch, search, &s))
-		(s.is_screening ? config_report_fail : config_report_warn)(
-			report, "out of memory while looking for unprotected routes");
+		config_report_warn(report, "out of memory while looking for unprotected routes");
 	arena_free(s.scratch);
 	if (report->n_errors == 0)
 		return c;

@@ -10,7 +10,7 @@
 enum finding_kind {
 	FINDING_UNPROTECTED,
 	FINDING_OVERRIDE, /* the route replaces a container's router for `host`; there is no example */
-	FINDING_LEFT_OUT, /* the route has a starred path, and gets no requests because of the finding */
+	FINDING_INHERITED, /* no fault: the route keeps a rule of another, which `aegislb -c` mentions */
 };
 
 struct audit_finding {
@@ -23,7 +23,6 @@ struct audit_finding {
 
 /* Searches a configuration that has just been loaded, or does nothing if `c` is NULL. A way into a site with
  * `paths` is an error: this then frees `c` and returns NULL. Other findings become warnings and c->findings.
- * A starred route may be left out instead (stars.c), so no configuration may serve without this search.
  * A finding that involves a container's labels is never an error.
  * The search can take a large part of a second, so the control thread must not call it. */
 struct config *audit_check(struct config *c, struct config_report *report);

@@ -1,8 +1,9 @@
 /* Finds the routes that take requests which the rule of another route is meant for. A rule is meant for
  * the requests that its route matches, and for those that bring the same path to the same servers under
- * another name of the site, through another listener or by a rewrite. */
+ * another name of the site, through another listener or by a rewrite. A route that keeps the rule gets only a note. */
 #include "explain/access/internal.h"
 
+#include "config/access/inheritance.h"
 #include "config/access/prepare.h"
 #include "config/access/rewrites.h"
 #include "runtime/access/rewritten.h"
@@ -122,18 +123,10 @@ static const char *fix_of(const struct pair *p, enum detour detour, int evaded)
 	if (evaded == ANNOUNCED_RULE_REFUSAL && detour == DETOUR_NONE)
 		return arena_printf(
 			s->scratch, "set priority = %d on that block", open->priority + 1);
-	if (is_same_site(p) && restricted->nesting && is_narrower)
-		return arena_printf(
-			s->scratch, "set priority = %d on that access rule", open->priority + 1);
 	if (is_narrower || (restricted->match && is_whole_host(open)))
 		return !restricted->nesting && lists_hosts_of(s, open, restricted)
 			       ? "move that access rule into the paths of this site"
 			       : "add that access rule to the paths of this site";
-	if (restricted->match && !open->match)
-		return "add a copy of this entry with that match and access rule";
-	if (detour == DETOUR_NONE && !open->nesting && !restricted->nesting && !restricted->match &&
-		!is_whole_host(open) && lists_hosts_of(s, restricted, open))
-		return "move this entry into the paths of that site";
 	return "repeat that access rule here";
 }
 
@@ -177,21 +170,22 @@ static const char *sent_path(struct audit *s, struct route_ref w, const char *pa
 	return rewrites_apply(s->scratch, w.listener, w.route, path, &(unsigned){0});
 }
 
-static bool is_refused_after_rewrite(struct audit *s, struct route_ref w)
+/* Lists the rules that the sample gets from other routes. Containers must not decide whether a file loads. */
+static void find_added(struct audit *s, struct route_ref w, struct added_rules *ret)
 {
-	struct match_input in = sample_input(s->sample, w.listener);
 	struct config_listener own = sample_listener(s->sample, w.listener);
+	struct match_input in = sample_input(s->sample, &own);
 	struct listener_access access = *own.access;
-	struct added_rules limits;
 	struct rewrites rewrites;
 
-	if (!audit_reach_of(w))
-		return false;
-	rewrites = *access.rewrites;
-	rewrites.listener = &own;
-	access.rewrites = &rewrites;
 	own.access = &access;
-	return rewritten_predict(s->scratch, &own, (int)(w.route - own.routes), &in, &limits);
+	if (access.rewrites) {
+		rewrites = *access.rewrites;
+		rewrites.listener = &own;
+		access.rewrites = &rewrites;
+	}
+	added_rules_find(ret, w.route, &in);
+	rewritten_predict(s->scratch, &own, (int)(w.route - own.routes), &in, ret);
 }
 
 /* Tests whether the sample gets the evaded rule from another route, or a block. If it gets an allow list, this makes
@@ -199,29 +193,49 @@ static bool is_refused_after_rewrite(struct audit *s, struct route_ref w)
 static bool gets_rule_anyway(const struct pair *p, int evaded)
 {
 	struct audit_sample *v = p->audit->sample;
-	struct match_input in = sample_input(v, p->open.listener);
 	struct added_rules added;
 	struct clients clients = {0};
 	size_t n;
 
-	added_rules_find(&added, p->open.route, &in);
+	find_added(p->audit, p->open, &added);
 	for (const struct added_rule *a = added.all; a < added.all + added.n; a++) {
 		const struct addr_prefix *networks = access_rule_networks(&a->rule, &n);
-		/* Containers must not decide whether a file loads. */
-		bool counts = v->sees_containers ||
-			      !audit_is_router((struct route_ref){p->open.listener, a->from});
 
-		if (counts && (!a->rule.group || a->from == p->restricted.route ||
-				      (a->rule.kind == evaded && audit_includes(p->restricted,
-									 &a->rule) == ACCESS_YES)))
+		if (a->rule.rule_class != ACCESS_LIMIT &&
+			(!a->rule.group ||
+				(a->from == p->restricted.route &&
+					evaded != ANNOUNCED_RULE_REFUSAL) ||
+				(a->rule.kind == evaded &&
+					audit_includes(p->restricted, &a->rule) == ACCESS_YES))) {
+			if (a->reason != ADDED_FOR_SPELLING && !audit_is_router(p->open))
+				audit_add_note(p->audit, p->open, a);
 			return true;
+		}
 		audit_clients_of_networks(
 			&clients, networks, a->rule.kind == ANNOUNCED_RULE_ALLOW ? n : 0);
 	}
 	if (clients.n > 0 && !p->open.route->match && !p->restricted.route->match &&
 		audit_evaded(p->restricted, p->open, &clients.all[0]) == evaded)
 		v->client = clients.all[0];
-	return false;
+	return added.has_failed;
+}
+
+/* Tests whether inheritance decides between the two routes of the file, so that the result is as intended. */
+static bool is_on_one_host(const struct pair *p, enum detour detour)
+{
+	const struct config_route *restricted = p->restricted.route, *open = p->open.route;
+	struct audit *s = p->audit;
+	bool has_rule = false;
+
+	if (detour == DETOUR_NAME)
+		return p->host && p->host[0] != '*' && has_name(s, restricted, p->host) &&
+		       has_name(s, open, p->host) && has_name(s, open, s->sample->host);
+	for (const char *rest = s->sample->host; rest; rest = strchr(rest + 1, '.')) {
+		has_rule |= has_name(s, restricted, rest);
+		if (has_rule && has_name(s, open, rest))
+			return detour == DETOUR_NONE;
+	}
+	return detour == DETOUR_NONE && open->n_names == 0;
 }
 
 /* Reports the current request, which takes the open route, if it gets past the rule. */
@@ -229,14 +243,11 @@ static bool gets_through(const struct pair *p, enum detour detour)
 {
 	int evaded = audit_evaded(p->restricted, p->open, &p->audit->sample->client);
 
-	if (evaded == ACCESS_NOTHING || gets_rule_anyway(p, evaded) ||
-		is_refused_after_rewrite(p->audit, p->open))
+	if (evaded == ACCESS_NOTHING || gets_rule_anyway(p, evaded))
 		return false;
-	if (p->audit->sample->sees_containers &&
-		audit_labels_intend(p->audit, p->restricted, p->open, p->host))
-		return false;
-	if (p->audit->is_screening && !(is_certain(p) && audit_leaving_out_helps(p->audit,
-								 p->restricted, p->open, evaded)))
+	if (p->audit->sample->sees_containers
+			? audit_labels_intend(p->audit, p->restricted, p->open, p->host)
+			: evaded != ANNOUNCED_RULE_REFUSAL && is_on_one_host(p, detour))
 		return false;
 	report(p, detour, evaded);
 	return true;
@@ -398,8 +409,7 @@ static bool try_detours(const struct pair *p)
 		    try_same_path(p, p->host, DETOUR_NONE)) ||
 		try_names(p))
 		return true;
-	return !p->audit->skips_rewrites && config_route_has_backends(restricted) &&
-	       has_same_servers(p) && try_rewrites(p);
+	return config_route_has_backends(restricted) && has_same_servers(p) && try_rewrites(p);
 }
 
 static bool may_meet(const struct pair *p)
@@ -416,13 +426,15 @@ void audit_try_pair(
 {
 	struct pair p = {.audit = s, .restricted = restricted, .open = open, .host = host};
 
-	if (restricted.route == open.route || !audit_examines(s, open) ||
-		!audit_is_restricted(restricted) || !audit_is_candidate(open) || !may_meet(&p) ||
+	if (restricted.route == open.route || !audit_is_restricted(restricted) ||
+		!audit_is_candidate(open) || !may_meet(&p) ||
 		(config_route_site(open.route)->is_public && !is_same_site(&p)) ||
 		audit_is_reported(s, restricted, open))
 		return;
 	if (!audit_spend(s, WORK_TRY) || !audit_find_evader(restricted, open, &p.client) ||
-		audit_is_login_service(s, restricted, open) || !try_detours(&p))
+		inheritance_is_login_service(restricted.listener, restricted.route, open.route,
+			s->sample->sees_containers) ||
+		!try_detours(&p))
 		return;
 	audit_mark_reported(s, restricted, open);
 }

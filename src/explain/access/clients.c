@@ -10,10 +10,8 @@ enum { NETWORKS_TRIED = 16 };
 
 bool audit_is_restricted(struct route_ref w)
 {
-	const struct config_middleware *of_listener = w.listener->middleware;
-
-	return access_is_block(w.route) || (w.route->middleware && w.route->middleware->protects) ||
-	       (of_listener && of_listener->protects);
+	return access_is_block(w.route) || access_has_rule(w.route->rules) ||
+	       access_has_rule(w.listener->access->of_requests);
 }
 
 static struct addr_prefix network_of(const struct addr *client)

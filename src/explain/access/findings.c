@@ -2,8 +2,7 @@
 #include "explain/access/internal.h"
 
 #include "config/routing/nodes.h"
-#include "http/authority.h"
-#include "runtime/route.h"
+#include "wording/check_output.h"
 
 enum { FINDINGS_MAX = 1000, WORK_MAX = 20000000 };
 
@@ -45,10 +44,11 @@ void audit_add(struct audit *s, enum finding_kind kind, struct config_place at, 
 	finding->kind = kind;
 	*s->last = finding;
 	s->last = &finding->next;
-	s->n_findings += kind != FINDING_LEFT_OUT; /* the screening must not stop at FINDINGS_MAX */
-	config_report_warn(
-		s->report, arena_printf(s->scratch, "%s: %s%s", finding->place,
-				   kind == FINDING_LEFT_OUT ? "" : "unprotected route: ", text));
+	if (kind == FINDING_INHERITED)
+		return;
+	s->n_findings++;
+	config_report_warn(s->report,
+		arena_printf(s->scratch, "%s: unprotected route: %s", finding->place, text));
 }
 
 void audit_add_sample(struct audit *s, struct route_ref open, bool is_error, const char *predicate)
@@ -57,8 +57,6 @@ void audit_add_sample(struct audit *s, struct route_ref open, bool is_error, con
 	const char *text = arena_printf(s->scratch, "%s %s",
 		sample_describe(s->sample, open.listener, s->scratch), predicate);
 
-	if (s->is_screening)
-		return audit_leave_out(s, open, is_error, text);
 	if (!is_error || !s->may_refuse || audit_depends_on_star(open))
 		return audit_add(s, FINDING_UNPROTECTED, at, s->sample->host, text);
 	s->n_findings++;
@@ -96,6 +94,32 @@ bool audit_is_first_try(struct audit *s, struct route_ref restricted, struct rou
 	return add_pair(s, (uintptr_t)restricted.route + 1, open.route);
 }
 
+void audit_add_note(struct audit *s, struct route_ref open, const struct added_rule *kept)
+{
+	const struct config_route *from = kept->from;
+
+	if (s->n_notes == FINDINGS_MAX || !add_pair(s, (uintptr_t)from + 2, open.route))
+		return;
+	s->n_notes++;
+	audit_add(s, FINDING_INHERITED,
+		(struct config_place){.file = open.route->file, .line = (unsigned)open.route->line},
+		NULL,
+		arena_printf(s->scratch, "%s %s the %s %s; %s",
+			sample_describe(s->sample, open.listener, s->scratch),
+			kept->reason == ADDED_FOR_REWRITE ? CHECK_OUTPUT_REWRITTEN : "inherits",
+			audit_rule_name(kept->rule.kind),
+			audit_is_router((struct route_ref){open.listener, from})
+				? arena_printf(s->scratch, "in the labels of container %s",
+					  audit_container(from))
+				: arena_printf(
+					  s->scratch, "at %s", audit_line(s, from, open.route)),
+			kept->reason == ADDED_FOR_REWRITE
+				? "to open one such path, give it a route with exact = true; and "
+				  "the "
+				  "same rewrite"
+				: "to drop that, add public = true; to this route"));
+}
+
 bool audit_depends_on_star(struct route_ref w)
 {
 	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
@@ -103,12 +127,7 @@ bool audit_depends_on_star(struct route_ref w)
 	for (size_t i = config_middleware_chain(w.listener, w.route, chain); i-- > 0;)
 		if (chain[i]->rewrite.has_star)
 			return true;
-	return w.route->star != STAR_NONE || w.route->inherits_from_star;
-}
-
-bool audit_examines(const struct audit *s, struct route_ref open)
-{
-	return !s->is_screening || open.route->star == STAR_APPLIES_IF_SAFE;
+	return w.route->is_starred || w.route->inherits_from_star;
 }
 
 bool audit_has_paths(struct route_ref w)
@@ -135,22 +154,6 @@ const char *audit_line(
 		       : arena_printf(s->scratch, "line %d of %s", r->line, r->file);
 }
 
-/* The servers of containers must not decide whether a file loads. */
-static bool leads_to(const struct audit *s, const struct config_route *r, int backend)
-{
-	for (size_t i = 0; i < config_route_n_backends(r); i++) {
-		int own = config_route_backend(r, i);
-
-		if (own == backend ||
-			(server_sets_overlap(&s->servers[own], &s->servers[backend]) &&
-				(s->sample->sees_containers ||
-					(!s->servers[own].is_discovered &&
-						!s->servers[backend].is_discovered))))
-			return true;
-	}
-	return false;
-}
-
 static bool share_node(const struct config_route *a, const struct config_route *b)
 {
 	for (size_t i = 0; i < a->n_nodes; i++)
@@ -163,7 +166,8 @@ bool audit_share_servers(
 	const struct audit *s, const struct config_route *a, const struct config_route *b)
 {
 	for (size_t i = 0; i < config_route_n_backends(b); i++)
-		if (leads_to(s, a, config_route_backend(b, i)) &&
+		if (server_sets_lead_to(s->servers, a, config_route_backend(b, i),
+			    s->sample->sees_containers) &&
 			(!s->servers[config_route_backend(b, i)].is_local || share_node(a, b)))
 			return true;
 	return false;
@@ -171,47 +175,7 @@ bool audit_share_servers(
 
 bool audit_is_candidate(struct route_ref w)
 {
-	return !w.route->is_public && audit_has_content(w.route);
-}
-
-bool audit_has_content(const struct config_route *r)
-{
-	/* These two pages tell no more than a response with `healthy_if`. */
-	if (config_route_is_status_page(r) &&
-		(text_eq(r->path, "/health") || text_eq(r->path, "/ready")))
-		return false;
-	return config_route_serves_content(r);
-}
-
-/* Tests whether the service's URL is a public one that leads through the route. */
-static bool has_url(const struct config_route *r, const struct config_forward_auth *auth)
-{
-	struct http_authority a;
-
-	for (size_t i = 0; i < r->n_names && http_authority_parse(span_str(auth->authority), &a);
-		i++)
-		if (span_eq(a.host, span_str(r->names[i])))
-			return route_has_path(r, span_of(auth->target, strcspn(auth->target, "?")));
-	return false;
-}
-
-bool audit_is_login_service(
-	const struct audit *s, struct route_ref restricted, struct route_ref open)
-{
-	const struct config_middleware *chain[CONFIG_CHAIN_MAX];
-
-	/* An application that is its own login service has other pages too. */
-	if (audit_share_servers(s, restricted.route, open.route))
-		return false;
-	for (size_t i = config_middleware_chain(restricted.listener, restricted.route, chain);
-		i-- > 0;) {
-		const struct config_forward_auth *auth = &chain[i]->forward_auth;
-
-		if (auth->url &&
-			(leads_to(s, open.route, auth->backend) || has_url(open.route, auth)))
-			return true;
-	}
-	return false;
+	return !w.route->is_public && access_has_content(w.route);
 }
 
 bool audit_reach(struct audit *s, struct route_ref w, const struct addr *client)

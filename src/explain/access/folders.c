@@ -77,14 +77,12 @@ static void try_folder(struct audit *s, const struct secret *secret, struct rout
 		sample_set_path(s->sample, arena_printf(s->scratch, "%s/", url));
 		open.route = sample_route(s->sample, other.listener, &plan);
 	}
-	if (!open.route || open.route->files != other.route->files || !audit_examines(s, open) ||
+	if (!open.route || open.route->files != other.route->files ||
 		audit_is_reported(s, secret->restricted, open) ||
 		audit_listener_is_closed(open.listener, s->sample->host) ||
 		!audit_find_evader(secret->restricted, open, &s->sample->client))
 		return;
 	is_certain = audit_is_certain(secret->restricted, open, &s->sample->client);
-	if (s->is_screening && (!is_certain || audit_inherits_admission(open)))
-		return;
 	audit_mark_reported(s, secret->restricted, open);
 	audit_add_sample(s, open,
 		is_certain && is_same_site(secret->restricted, open) &&

@@ -7,6 +7,7 @@
 #include "config/reader/index.h"
 #include "explain/access/audit.h"
 #include "explain/access/sample.h"
+#include "runtime/access/added.h"
 
 struct audit {
 	struct config *config;
@@ -15,11 +16,9 @@ struct audit {
 	const struct server_set *servers; /* by backend */
 	struct config_index reported, routes, names;
 	const struct audit_finding **last;
-	size_t n_findings, work;
+	size_t n_findings, n_notes, work;
 	bool may_refuse;
-	bool is_screening;		   /* it only looks for starred routes to leave out */
-	bool has_left_out, skips_rewrites; /* while it screens */
-	struct audit_sample *sample;	   /* the request being tried */
+	struct audit_sample *sample; /* the request being tried */
 };
 
 /* A route with its listener. */
@@ -47,6 +46,9 @@ void audit_add(struct audit *s, enum finding_kind kind, struct config_place at, 
  * keep loading, so a new kind of finding cannot be an error. */
 void audit_add_sample(struct audit *s, struct route_ref open, bool is_error, const char *predicate);
 
+/* Notes once that s->sample meets a rule of another route on `open`. */
+void audit_add_note(struct audit *s, struct route_ref open, const struct added_rule *kept);
+
 /* A pair of routes is listed only once. */
 bool audit_is_reported(const struct audit *s, struct route_ref restricted, struct route_ref open);
 void audit_mark_reported(struct audit *s, struct route_ref restricted, struct route_ref open);
@@ -57,9 +59,6 @@ bool audit_is_first_try(struct audit *s, struct route_ref restricted, struct rou
 /* Tests whether a final star affects the route's path, rules or rewrite. Its findings are then never errors,
  * because a stored revision can have them, and cannot be edited. */
 bool audit_depends_on_star(struct route_ref w);
-
-/* Tests whether this pass of the search looks at the findings through a route. */
-bool audit_examines(const struct audit *s, struct route_ref open);
 
 /* Tests whether the route is a site with `paths`, or one of its entries. */
 bool audit_has_paths(struct route_ref w);
@@ -76,13 +75,6 @@ bool audit_share_servers(
 
 /* Tests whether a route reveals something without saying that this is intended. */
 bool audit_is_candidate(struct route_ref w);
-
-/* Tests whether the route serves anything that a rule could protect. */
-bool audit_has_content(const struct config_route *r);
-
-/* Tests whether `open` leads to a login service that `restricted` asks. */
-bool audit_is_login_service(
-	const struct audit *s, struct route_ref restricted, struct route_ref open);
 
 /* Makes s->sample a request from `client` that takes the route. Returns false if none was found. */
 bool audit_reach(struct audit *s, struct route_ref w, const struct addr *client);
@@ -103,7 +95,7 @@ static inline bool audit_stops_strangers(struct route_ref w)
 bool audit_is_restricted(struct route_ref w);
 bool audit_admits(struct route_ref w, const struct addr *client);
 
-/* Tests whether the route has the same login as `rule`, or the very same list. */
+/* Tests whether the route has the same login as `rule`, or an equal list. */
 enum access_answer audit_includes(struct route_ref w, const struct access_rule *rule);
 
 /* Tests whether a listener keeps strangers from a host, whatever the route. ACCESS_PARTLY admits
@@ -168,22 +160,6 @@ void audit_try_pair(
 
 /* Lists the routes that take requests which the rule of another is meant for, or that serve its files. */
 void audit_find_bypasses(struct audit *s);
-
-/* --- stars.c --- */
-
-/* Leaves out the starred routes that must not apply, and then clears s->is_screening. */
-void audit_screen_stars(struct audit *s);
-
-/* The screening calls this in place of listing a finding, which `text` describes. */
-void audit_leave_out(struct audit *s, struct route_ref open, bool is_error, const char *text);
-
-/* Tests for an entry of `paths` with a login or an allow list. It is left out only if it takes requests away
- * from the route with the other rule. */
-bool audit_inherits_admission(struct route_ref w);
-
-/* Tests whether leaving out `open` protects anything, now that s->sample gets past the rule through it. */
-bool audit_leaving_out_helps(
-	const struct audit *s, struct route_ref restricted, struct route_ref open, int evaded);
 
 /* --- folders.c --- */
 

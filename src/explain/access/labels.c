@@ -93,8 +93,7 @@ struct sibling {
 /* A router for noop@internal looks like a block, but usually only carries a redirect. */
 static bool protects_servers(const struct config_route *router)
 {
-	return config_route_has_backends(router) && router->middleware &&
-	       router->middleware->protects;
+	return config_route_has_backends(router) && access_has_rule(router->rules);
 }
 
 /* Tries each as the restricted one. Both serve the pattern `host`. */

@@ -2,7 +2,7 @@
 #include "explain/access/internal.h"
 
 #include "config/discovered/discovery.h"
-#include "runtime/access/added.h"
+#include "runtime/access/inherited.h"
 #include "runtime/access/routers.h"
 
 /* --- middleware --- */
@@ -29,7 +29,7 @@ static const char *ignored_middleware(
 	const char *list = "";
 
 	if (access_keeps_router(site.route, router.route, &in))
-		added_rules_put(&kept, site.route, router.route, ADDED_FOR_ROUTER, &in);
+		inherited_put(&kept, site.route, router.route, &in);
 	for (size_t at = 0; access_next(&c.want, &at, &rule);)
 		if (rule.group && !added_rules_include(&kept, &rule) &&
 			access_keeps(&c, &rule) != ACCESS_YES)
@@ -79,6 +79,21 @@ static bool is_for_router(struct audit *s, struct route_ref router, const struct
 	return false;
 }
 
+/* Tests whether the site keeps a ClientIP() rule that refuses s->sample, and notes that. */
+static bool is_refused(struct audit *s, struct route_ref site)
+{
+	struct match_input in = sample_input(s->sample, site.listener);
+	struct added_rules kept;
+
+	added_rules_find(&kept, site.route, &in);
+	for (size_t i = 0; i < kept.n; i++)
+		if (!kept.all[i].rule.group) {
+			audit_add_note(s, site, &kept.all[i]);
+			return true;
+		}
+	return false;
+}
+
 /* Makes s->sample a request that the site serves, and that only ClientIP() keeps from the container. */
 static bool evades_client_rule(
 	struct audit *s, struct route_ref router, struct route_ref site, struct sample_plan plan)
@@ -99,7 +114,8 @@ static bool evades_client_rule(
 			if (audit_admits(site, &v->client) &&
 				!sample_matches(v, router.listener, router.route) &&
 				!audit_labels_serve(s, router.listener, router.route) &&
-				sample_route(v, site.listener, &plan) == site.route)
+				sample_route(v, site.listener, &plan) == site.route &&
+				!is_refused(s, site))
 				return true;
 		}
 	}

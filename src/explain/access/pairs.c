@@ -91,9 +91,7 @@ static void try_own_host(
 	list_host(s, w.listener, h);
 	for (size_t n = 0; n <= path.n; n++)
 		try_list(s, w, host, find(s, h, BY_PATH, span_of(path.p, n)), n < path.n);
-	for (size_t i = 0;
-		!s->skips_rewrites && audit_reach_of(w) && i < config_route_n_backends(w.route);
-		i++)
+	for (size_t i = 0; audit_reach_of(w) && i < config_route_n_backends(w.route); i++)
 		try_list(s, w, host, find(s, h, by_servers, servers_key(s, w.route, i)), true);
 }
 

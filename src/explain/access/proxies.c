@@ -89,9 +89,9 @@ static bool favors(struct audit *s, struct route_ref w, const struct addr *proxy
 	s->sample->client = *proxy;
 	open.route = sample_route(s->sample, w.listener, &(struct sample_plan){0});
 	if (!open.route || (open.route == w.route) == (restricted.route == w.route) ||
-		!audit_has_content(open.route) || !audit_admits(open, proxy))
+		!access_has_content(open.route) || !audit_admits(open, proxy))
 		return false;
-	return !restricted.route || !audit_has_content(restricted.route) ||
+	return !restricted.route || !access_has_content(restricted.route) ||
 	       audit_evaded(restricted, open, proxy) != ACCESS_NOTHING;
 }
 

@@ -1,6 +1,5 @@
 #include "explain/access/sample.h"
 
-#include "base/redact.h"
 #include "config/routing/condition.h"
 #include "http/bytes.h"
 #include "http/field.h"
@@ -70,14 +69,6 @@ static void need_host(struct audit_sample *v, const struct config_condition *c)
 		sample_host(c->value, v->host);
 }
 
-static bool is_secret(const struct config_condition *c)
-{
-	struct span value = http_trim(span_str(c->value ? c->value + (c->value[0] == '^') : ""));
-
-	return c->variable || (value.n > 0 && redact_is_secret_name(span_str(c->name)) &&
-				      !http_is(value, "bearer") && !http_is(value, "basic"));
-}
-
 /* A second line with the same name would make the request ambiguous. */
 static void need_field(struct audit_sample *v, const struct config_condition *c)
 {
@@ -86,7 +77,7 @@ static void need_field(struct audit_sample *v, const struct config_condition *c)
 	while (i < v->n_fields &&
 		(v->fields[i]->kind != c->kind || strcasecmp(v->fields[i]->name, c->name) != 0))
 		i++;
-	if (is_secret(c) || i == SAMPLE_TESTS_MAX || (i < v->n_fields && !c->value))
+	if (condition_is_secret(c) || i == SAMPLE_TESTS_MAX || (i < v->n_fields && !c->value))
 		return;
 	v->fields[i] = c;
 	v->n_fields += i == v->n_fields;

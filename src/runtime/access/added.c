@@ -1,11 +1,13 @@
 #include "runtime/access/added.h"
 
+#include "config/access/inheritance.h"
 #include "config/access/server_sets.h"
 #include "http/path.h"
 #include "http/paths/readings.h"
+#include "runtime/access/inherited.h"
 #include "runtime/access/members.h"
-#include "runtime/access/routers.h"
 #include "runtime/access/spellings.h"
+#include "runtime/route.h"
 
 /* --- the list --- */
 
@@ -17,7 +19,7 @@ bool added_rules_include(const struct added_rules *list, const struct access_rul
 	return false;
 }
 
-static void put_once(struct added_rules *to, struct added_rule next)
+void added_rules_append(struct added_rules *to, struct added_rule next)
 {
 	if (added_rules_include(to, &next.rule))
 		return;
@@ -27,38 +29,95 @@ static void put_once(struct added_rules *to, struct added_rule next)
 		to->has_failed = true;
 }
 
-void added_rules_put(struct added_rules *to, const struct config_route *own,
-	const struct config_route *from, enum added_reason reason, const struct match_input *in)
+void added_rules_put(struct added_rules *to, const struct config_route *own, struct added_rule next,
+	const struct match_input *in)
 {
-	struct access_comparison c = {.have = access_of_route(own), .want = access_of_route(from)};
-	bool blocks = reason == ADDED_FOR_SPELLING
-			      ? access_is_block(from)
-			      : reason == ADDED_FOR_ROUTER && from->has_unknown_rules;
-	struct access_rule rule;
+	struct access_comparison c = {.have = access_of_route(own),
+		.want = {.of_route = {1, &next.rule, NULL}},
+		.policy = ACCESS_SAME_LIMIT_KINDS};
+	struct access_rule current;
 
 	c.have.users = c.want.users = access_current_users(in->snapshot);
-	for (size_t at = 0; access_next(&c.want, &at, &rule);) {
-		c.policy = reason == ADDED_FOR_SPELLING || rule.kind == ANNOUNCED_RULE_DENY
-				   ? ACCESS_SAME_RULES
-				   : ACCESS_SAME_KINDS;
-		if ((rule.kind == ANNOUNCED_RULE_REFUSAL) == blocks &&
-			(rule.rule_class == ACCESS_LIMIT) == (reason == ADDED_FOR_REWRITE) &&
-			access_keeps(&c, &rule) != ACCESS_YES)
-			put_once(to, (struct added_rule){rule, from, reason});
-	}
+	if (access_next(&c.want, &(size_t){0}, &current) &&
+		(!current.group || access_keeps(&c, &current) != ACCESS_YES))
+		added_rules_append(to, next);
+}
+
+void added_rules_list(struct added_rules *to, const struct config_route *r, bool is_block,
+	struct match_input *in, struct span path)
+{
+	added_rules_clear(to);
+	for (size_t i = 0; i < r->rules.n; i++)
+		if ((r->rules.rules[i].kind == ANNOUNCED_RULE_REFUSAL) == is_block)
+			added_rules_append(
+				to, (struct added_rule){r->rules.rules[i], r, .host = in->host});
+	inherited_find(to, r, in, path);
 }
 
 /* --- a request --- */
 
+/* The names below a wildcard may be other tenants, so only the exact names share their rules. */
+bool added_rules_next_name(
+	const struct config_route *own, struct span host, size_t *at, struct span *ret)
+{
+	bool is_exact = *at > 0;
+
+	for (size_t i = 0; own->n_other_names > 0 && i < own->n_names && !is_exact; i++)
+		is_exact = span_eq(span_str(own->names[i]), host);
+	while (is_exact && *at < own->n_other_names) {
+		*ret = span_str(own->other_names[(*at)++]);
+		if (!span_eq(*ret, host))
+			return true;
+	}
+	return false;
+}
+
+/* Adds the logins and address lists that the request would meet on its servers under another name. */
+static __attribute__((noinline)) void search_name(struct spelling_search s, struct span name)
+{
+	struct added_rules *to = s.to, found;
+	struct match_input in = *s.in;
+	const struct config_route *other;
+
+	in.host = name;
+	in.skips_blocks = true;
+	s.in = &in;
+	s.to = &found;
+	added_rules_clear(&found);
+	other = spellings_route(&s, s.path, false, &(const struct config_route *){0});
+	if (other && other != s.own)
+		inherited_put(&found, s.own, other, &in);
+	if (other)
+		inherited_find(&found, other, &in, s.path);
+	spellings_search(&s);
+	for (struct added_rule *a = found.all; a < found.all + found.n; a++) {
+		a->heir = s.own;
+		if (a->reason != ADDED_FOR_ROUTE || other == s.own ||
+			!inheritance_replaces(s.own, a->from, &a->rule))
+			added_rules_put(to, s.own, *a, &in);
+	}
+	to->has_failed |= found.has_failed;
+}
+
 static void search_path(struct spelling_search *s, struct span path)
 {
-	const struct config_route *router =
-		access_kept_router(s->own, s->in, path, &s->to->has_failed);
+	struct span name;
 
-	if (router)
-		added_rules_put(s->to, s->own, router, ADDED_FOR_ROUTER, s->in);
 	s->path = path;
+	if (s->own->may_inherit || s->own->may_keep_routers)
+		inherited_find(s->to, s->own, s->in, path);
+	if (server_sets_backend(s->own, 0) == CONFIG_NO_BACKEND)
+		return;
 	spellings_search(s);
+	for (size_t at = 0;
+		s->own->may_inherit && added_rules_next_name(s->own, s->in->host, &at, &name);)
+		search_name(*s, name);
+}
+
+void added_rules_search(struct added_rules *to, const struct config_route *own,
+	struct match_input *in, struct span path)
+{
+	search_path(&(struct spelling_search){to, own, in, .visit = spellings_add_rules}, path);
 }
 
 static __attribute__((noinline)) void search_readings(struct spelling_search *s, struct span path)
@@ -81,10 +140,10 @@ void added_rules_find(
 		.to = to, .own = own, .in = &copy, .visit = spellings_add_rules};
 	struct span path = in->request->path;
 
-	to->n = 0;
-	to->has_failed = false;
+	added_rules_clear(to);
 	copy.skipped = NULL;
-	if (!own->may_get_rules || server_sets_backend(own, 0) == CONFIG_NO_BACKEND)
+	if (!own->may_get_rules ||
+		(server_sets_backend(own, 0) == CONFIG_NO_BACKEND && !own->may_inherit))
 		return;
 	if (path.n == 0 || path.p[0] != '/') /* OPTIONS * */
 		path = span_str("/");

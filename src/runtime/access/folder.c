@@ -8,8 +8,8 @@
 #include "config/routing/condition.h"
 #include "files/protocol.h"
 #include "http/bytes.h"
+#include "runtime/access/inherited.h"
 #include "runtime/access/routers.h"
-#include "runtime/access/spellings.h"
 #include "runtime/route.h"
 
 #include <limits.h>
@@ -64,16 +64,18 @@ static struct span url_of(
 	return span_of(buf, w.failed ? 0 : wire_written(&w));
 }
 
-/* Does what find_rule() does, for the rules that the file's other names add to its own route. */
-static int find_added_rule(
-	const struct folder_request *q, const struct config_route *own, struct span url)
+/* Does what find_rule() does, for the rules that the file's route inherits, and those of its other names. */
+static int find_added_rule(const struct folder_request *q, const struct config_route *taker,
+	struct span url, bool has_other_names)
 {
 	struct added_rules added;
 
-	added.n = 0;
-	added.has_failed = false;
-	spellings_search(
-		&(struct spelling_search){&added, own, q->in, url, spellings_add_rules, NULL});
+	added_rules_clear(&added);
+	/* An application or a redirect may hide the file's own URL, but not its other names. */
+	if (has_other_names)
+		added_rules_search(&added, taker->files ? taker : q->route, q->in, url);
+	if (!has_other_names || !taker->files)
+		inherited_find(&added, taker, q->in, url);
 	for (size_t i = 0; i < added.n; i++)
 		if (lacks(q, &added.all[i].rule))
 			return (int)(added.all[i].from - q->in->listener->routes);
@@ -97,10 +99,7 @@ static int find_rule(
 		return ROUTE_NONE;
 	if (other != q->route && lacks_rule_of(q, other))
 		return found;
-	if (!adds_rules || !q->route->may_get_rules)
-		return ROUTE_NONE;
-	/* An application or a redirect may hide the file's own URL, but not its other names. */
-	return find_added_rule(q, other->files ? other : q->route, url);
+	return find_added_rule(q, other, url, adds_rules && q->route->may_get_rules);
 }
 
 bool folder_protects(const struct folder_request *q, const char *directory, const char *name)
@@ -208,5 +207,6 @@ bool folder_has_other_routes(const struct folder_request *q)
 	const struct config_listener *l = q->in->listener;
 	int at = hostmatch_find(l->match, q->in->host);
 
-	return at < 0 || l->hosts[at].n_routes > 1 || l->hosts[at].next >= 0;
+	return at < 0 || q->route->may_inherit || l->hosts[at].n_routes > 1 ||
+	       l->hosts[at].next >= 0;
 }

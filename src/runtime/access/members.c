@@ -3,6 +3,8 @@
 #include "config/access/listing.h"
 #include "config/access/prepare.h"
 #include "runtime/access/added.h"
+#include "runtime/access/routers.h"
+#include "runtime/forwarding/rank.h"
 #include "runtime/route.h"
 #include "runtime/snapshot.h"
 
@@ -89,7 +91,7 @@ enum route_test member_rules_has_condition(void *condition, const struct announc
 }
 
 /* Looks up a typical request of one of this node's routes in both tables. A member that protects it too
- * refuses the rewritten requests itself. `rewriting` is the protection of its rewriting route. */
+ * applies the rules to the rewritten requests itself. `rewriting` is the protection of its rewriting route. */
 static bool lacks_rules_of(struct announced_route route, struct span host,
 	const struct route_table *ours, const struct route_table *theirs,
 	struct access_set rewriting)
@@ -121,6 +123,19 @@ static bool may_protect(const struct config_route *r)
 	return config_route_refuses(r) ? r->path[0] || r->match : r->middleware != NULL;
 }
 
+static const struct announced_route *their_route(const struct route_table *theirs,
+	const struct config_listener *l, const struct config_route *r, struct span host)
+{
+	struct announced_route entry = forwarding_own_entry(l, r, host);
+
+	return route_table_same(theirs, &entry);
+}
+
+static bool inherits(const struct announced_route *theirs)
+{
+	return theirs && theirs->flags & ANNOUNCED_INHERITS;
+}
+
 static bool lacks_rules_of_host(const struct own_request *own, const struct route_table *ours,
 	const struct route_table *theirs, struct access_set rewriting)
 {
@@ -131,6 +146,9 @@ static bool lacks_rules_of_host(const struct own_request *own, const struct rout
 		for (size_t i = 0; i < l->hosts[at].n_routes; i++) {
 			size_t route = l->hosts[at].routes[i];
 
+			if (l->routes[route].may_inherit &&
+				!inherits(their_route(theirs, l, &l->routes[route], own->in->host)))
+				return true;
 			if (may_protect(&l->routes[route]) &&
 				(!ours || lacks_rules_of(route_listing_entry(l, route),
 						  own->in->host, ours, theirs, rewriting)))
@@ -150,7 +168,41 @@ bool member_rules_rewrite_may_evade(const struct route_table *ours,
 	return false;
 }
 
-bool member_rules_lack_spelling(const struct route_table *ours, const struct route_table *theirs,
+/* --- the rules of other routes --- */
+
+/* A member applies the labels of its own containers. Without ANNOUNCED_INHERITS, it keeps a router's rules only
+ * in a site that has no rule and replaces the whole router. */
+static bool keeps_router(const struct route_candidates *found, const struct added_rule *a)
+{
+	const struct config_route *site = config_route_site(a->heir);
+	bool is_client_rule = !a->rule.group && a->rule.kind == ANNOUNCED_RULE_ALLOW;
+
+	return inherits(found->host_entry) ||
+	       (access_covers_router(site, a->from) && !access_admits_few(access_of_route(site)) &&
+		       !is_client_rule && !a->heir->n_other_names);
+}
+
+/* Tests whether the member's route for the request has the rule, or inherits it in the same way. */
+static bool has_inherited(const struct route_table *theirs, const struct route_candidates *found,
+	const struct own_request *own, const struct added_rule *a)
+{
+	const struct announced_route *from = their_route(theirs, own->listener, a->from, a->host);
+	const struct announced_route *heir = their_route(theirs, own->listener, a->heir, a->host);
+	struct access_set want = {
+		.of_route = {1, &a->rule, NULL}, .users = access_current_users(own->snapshot)};
+
+	if (a->from->container && !a->heir->container)
+		return keeps_router(found, a);
+	for (size_t i = 0; i < found->n; i++)
+		if (access_lacks(route_candidate_rules(found, i), want, ACCESS_SAME_RULES) &&
+			!(from && inherits(heir) &&
+				(a->heir != own->route || inherits(found->all[i])) &&
+				!access_lacks(access_of_entry(from), want, ACCESS_SAME_RULES)))
+			return false;
+	return true;
+}
+
+bool member_rules_lack_added(const struct route_table *ours, const struct route_table *theirs,
 	const struct route_candidates *found, const struct own_request *own)
 {
 	const struct config_listener *l = own->listener;
@@ -161,12 +213,15 @@ bool member_rules_lack_spelling(const struct route_table *ours, const struct rou
 		return false;
 	in.listener = l;
 	added_rules_find(&added, own->route, &in);
-	for (size_t i = 0; i < added.n; i++)
-		for (size_t k = 0; added.all[i].reason == ADDED_FOR_SPELLING && k < found->n; k++)
+	for (const struct added_rule *a = added.all; a < added.all + added.n; a++) {
+		if (a->heir && !has_inherited(theirs, found, own, a))
+			return true;
+		for (size_t k = 0; a->reason == ADDED_FOR_SPELLING && k < found->n; k++)
 			if (!ours ||
-				lacks_rules_of(route_listing_entry(
-						       l, (size_t)(added.all[i].from - l->routes)),
-					in.host, ours, theirs, route_candidate_rules(found, k)))
+				lacks_rules_of(
+					route_listing_entry(l, (size_t)(a->from - l->routes)),
+					a->host, ours, theirs, route_candidate_rules(found, k)))
 				return true;
+	}
 	return added.has_failed;
 }

@@ -30,8 +30,8 @@ bool member_rules_rewrite_may_evade(const struct route_table *ours,
 	const struct route_table *theirs, const struct route_candidates *found,
 	const struct own_request *own);
 
-/* Tests whether the request spells a protected path in another way, and the member lacks the rules of that path. */
-bool member_rules_lack_spelling(const struct route_table *ours, const struct route_table *theirs,
+/* Tests whether the request gets a rule of another route here (added.h), but may not get it on the member. */
+bool member_rules_lack_added(const struct route_table *ours, const struct route_table *theirs,
 	const struct route_candidates *found, const struct own_request *own);
 
 /* The argument of member_rules_test(). */

@@ -8,6 +8,8 @@
 #include "runtime/access/spellings.h"
 #include "runtime/route.h"
 
+#include <stdio.h>
+
 struct check {
 	const struct rewrites *rewrites;
 	const struct config_route *route;
@@ -17,6 +19,7 @@ struct check {
 	struct added_rules *added;
 	const struct reach *reach;
 	const struct spelling_search *spelled; /* NULL while the path itself is checked */
+	bool is_other_name; /* in->host is another name of the route, whose blocks and limits stay there */
 };
 
 bool rewritten_needs_check(
@@ -40,60 +43,92 @@ static bool is_exception(const struct check *c, const struct protected_target *g
 		c->spelled, taker >= 0 ? &l->routes[taker] : NULL, g->route, path);
 }
 
+/* An inherited rule can be for a part of the route's requests, which then counts as the protected one. */
+static void narrow(struct protected_target *g, const struct config_route *from)
+{
+	size_t n = strlen(g->route->path), at = strlen(g->path);
+
+	if (strlen(from->path) < n || (!from->match && !from->path[n]))
+		return;
+	snprintf(g->path + at, sizeof(g->path) - at, "%s", from->path + n);
+	g->route = from;
+}
+
+static void add_target(const struct check *c, struct protected_target *g, struct span path)
+{
+	const struct config_route *taker = g->route;
+	struct access_rule rules[ADDED_RULES_MAX];
+	struct added_rules found;
+	unsigned classes;
+
+	added_rules_list(&found, taker, config_route_refuses(taker), c->in, path);
+	c->added->has_failed |= found.has_failed;
+	for (size_t i = 0; i < found.n; i++) {
+		rules[i] = found.all[i].rule;
+		if (found.all[i].heir)
+			narrow(g, found.all[i].from);
+	}
+	if (!config_route_refuses(taker))
+		g->rules.of_route = (struct access_list){found.n, rules, NULL};
+	classes = rewrites_judge(c->rewrites, c->route, c->reach, g, c->path);
+	if (c->spelled || c->is_other_name)
+		classes &= c->spelled && is_exception(c, g, path) ? 0 : ACCESS_ANY_RULE;
+	for (struct added_rule *a = found.all; a < found.all + found.n; a++) {
+		a->reason = c->spelled ? ADDED_FOR_SPELLING : ADDED_FOR_REWRITE;
+		if (a->rule.rule_class & classes)
+			added_rules_put(c->added, c->route, *a, c->in);
+	}
+}
+
 /* Routes the path that a client would request to reach the same resource, through `carrier` or else
  * without a rewrite. */
-static bool is_protected(
-	const struct check *c, struct span path, const struct config_route *carrier)
+static void add_path(const struct check *c, struct span path, const struct config_route *carrier)
 {
 	const struct config_listener *l = c->rewrites->listener;
 	int found = route_reading(l, c->in, path);
-	enum rewrite_verdict verdict;
 	struct protected_target g;
 
-	if (found < 0)
-		return found != ROUTE_NONE;
-	if (&l->routes[found] == c->route) /* the request passes these rules anyway */
-		return false;
-	if (!rewrites_describe(c->rewrites, c->host, &l->routes[found], &g) ||
-		carrier != (g.is_moved ? g.carrier : NULL))
-		return false;
-	verdict = rewrites_judge(c->rewrites, c->route, c->reach, &g, c->path);
-	if (verdict == REWRITE_PASSES ||
-		(g.carrier && !access_share_servers(c->route, g.carrier, c->in)))
-		return false;
-	if (!c->spelled && verdict == REWRITE_LIMITED)
-		added_rules_put(c->added, c->route, g.route, ADDED_FOR_REWRITE, c->in);
-	if (c->spelled && verdict == REWRITE_REFUSED && !is_exception(c, &g, path))
-		added_rules_put(c->added, c->route, g.route, ADDED_FOR_SPELLING, c->in);
-	return !c->spelled && verdict == REWRITE_REFUSED;
+	c->added->has_failed |= found < ROUTE_NONE;
+	if (found >= 0 && rewrites_describe(c->rewrites, c->host, &l->routes[found], &g) &&
+		carrier == (g.is_moved ? g.carrier : NULL) &&
+		(!g.carrier || access_share_servers(c->route, g.carrier, c->in)))
+		add_target(c, &g, path);
 }
 
-static bool is_protected_through(
-	const struct check *c, struct span path, const struct route_list *list)
+/* `path` starts with the result of the route's own rewrite. */
+static void put_alias(struct wire_writer *to, const struct rewrites *w,
+	const struct config_route *r, struct span path)
 {
-	const struct rewrites *w = c->rewrites;
+	const char *start = w->reaches[r - w->listener->routes].moved_to;
+	size_t n = strlen(start) - text_ends(start, "/");
+
+	wire_put_bytes(to, span_of(r->path, strlen(r->path) - text_ends(r->path, "/")));
+	wire_put_bytes(to, span_of(path.p + n, path.n - n));
+}
+
+static bool is_moved_to(const struct rewrites *w, const struct config_route *r, struct span path)
+{
+	const char *start = w->reaches[r - w->listener->routes].moved_to;
+
+	return start && strlen(start) <= path.n && memcmp(start, path.p, strlen(start)) == 0;
+}
+
+static void add_aliases(const struct check *c, struct span path, const struct route_list *list)
+{
 	uint8_t buf[HTTP_HEAD_MAX + 3 * ANNOUNCED_PATH_MAX + 1];
 
 	for (; list; list = list->next) {
-		struct span start =
-			span_str(w->reaches[list->route - w->listener->routes].moved_to);
-		struct span base = span_str(list->route->path);
 		struct wire_writer alias = wire_write(buf, sizeof(buf));
 
-		if (list->route == c->route || start.n > path.n)
+		if (list->route == c->route || !is_moved_to(c->rewrites, list->route, path))
 			continue;
-		start.n -= start.n > 0 && start.p[start.n - 1] == '/';
-		base.n -= base.n > 0 && base.p[base.n - 1] == '/';
-		wire_put_bytes(&alias, base);
-		wire_put_bytes(&alias, span_of(path.p + start.n, path.n - start.n));
-		if (is_protected(c, span_of(buf, wire_written(&alias)), list->route))
-			return true;
+		put_alias(&alias, c->rewrites, list->route, path);
+		add_path(c, span_of(buf, wire_written(&alias)), list->route);
 	}
-	return false;
 }
 
 /* Tries the routes whose own rewrite leads to a prefix of the path, on the same servers. */
-static bool is_protected_elsewhere(const struct check *c, struct span path, size_t group)
+static void add_moved(const struct check *c, struct span path, size_t group)
 {
 	const struct rewrites *w = c->rewrites;
 
@@ -102,10 +137,9 @@ static bool is_protected_elsewhere(const struct check *c, struct span path, size
 			const struct route_list *list = route_list_find(
 				&w->moved, rewrites_scope(w, at, group), span_of(path.p, n));
 
-			if (list && is_protected_through(c, path, list))
-				return true;
+			if (list)
+				add_aliases(c, path, list);
 		}
-	return false;
 }
 
 static struct span without_added(const struct rewrites *w, struct span path)
@@ -117,15 +151,25 @@ static struct span without_added(const struct rewrites *w, struct span path)
 	return path.n > added.n ? span_of(path.p + added.n, path.n - added.n) : span_str("/");
 }
 
-static bool check_path(const struct check *c, struct span path)
+void rewritten_put_alias(
+	struct wire_writer *w, const struct config_listener *l, int route, struct span path)
+{
+	const struct rewrites *all = l->access->rewrites;
+
+	path = without_added(all, path);
+	if (is_moved_to(all, &l->routes[route], path))
+		put_alias(w, all, &l->routes[route], path);
+	else
+		wire_put_bytes(w, path);
+}
+
+static void check_path(const struct check *c, struct span path)
 {
 	const struct rewrites *w = c->rewrites;
 
 	for (size_t i = 0; w->moved.used > 0 && i < config_route_n_backends(c->route); i++)
-		if (is_protected_elsewhere(
-			    c, path, w->servers[config_route_backend(c->route, i)].group))
-			return true;
-	return is_protected(c, path, NULL);
+		add_moved(c, path, w->servers[config_route_backend(c->route, i)].group);
+	add_path(c, path, NULL);
 }
 
 static void check_spelling(const struct spelling_search *s, struct span spelling)
@@ -133,64 +177,75 @@ static void check_spelling(const struct spelling_search *s, struct span spelling
 	struct check c = *(const struct check *)s->arg;
 
 	c.spelled = s;
-	s->to->has_failed |= check_path(&c, spelling);
+	check_path(&c, spelling);
 }
 
-static bool check_reading(const struct check *c, struct span path)
+static void check_reading(const struct check *c, struct span path)
 {
 	struct spelling_search s = {
 		c->added, c->route, c->in, without_added(c->rewrites, path), check_spelling, c};
 
-	if (check_path(c, s.path))
-		return true;
+	check_path(c, s.path);
 	spellings_search(&s);
-	return c->added->has_failed;
 }
 
-static __attribute__((noinline)) bool check_readings(const struct check *c, struct span path)
+static __attribute__((noinline)) void check_readings(const struct check *c, struct span path)
 {
 	struct http_readings readings;
 
-	if (!http_readings_list(path, &readings))
-		return true;
+	if (!http_readings_list(path, &readings)) {
+		c->added->has_failed = true;
+		return;
+	}
 	for (size_t i = 0; i < readings.n; i++)
-		if (check_reading(c, readings.paths[i]))
-			return true;
-	return false;
+		check_reading(c, readings.paths[i]);
 }
 
-bool rewritten_evades_rule(const struct config_listener *l, int route, unsigned missed_regexes,
+void rewritten_find_rules(const struct config_listener *l, int route, unsigned missed_regexes,
 	struct match_input *in, struct added_rules *ret)
 {
 	const struct rewrites *w = l->access->rewrites;
-	struct span path = in->request->path;
-	struct check c = {w, &l->routes[route], in, hostmatch_find(l->match, in->host),
-		without_added(w, path), ret, &w->reaches[route], NULL};
+	struct span path = in->request->path, host = in->host;
+	struct check c = {.rewrites = w,
+		.route = &l->routes[route],
+		.in = in,
+		.path = without_added(w, path),
+		.added = ret,
+		.reach = &w->reaches[route]};
+	size_t at = 0;
 
 	for (; missed_regexes > 0 && c.reach->unmatched; missed_regexes--)
 		c.reach = c.reach->unmatched;
-	ret->n = 0;
-	ret->has_failed = false;
+	added_rules_clear(ret);
 	in->listener = l;
-	return http_path_is_plain(path) ? check_reading(&c, path) : check_readings(&c, path);
+	do {
+		c.host = hostmatch_find(l->match, in->host);
+		(http_path_is_plain(path) ? check_reading : check_readings)(&c, path);
+		c.is_other_name = in->skips_blocks = true;
+		in->only_servers_of = c.route;
+	} while (added_rules_next_name(c.route, host, &at, &in->host));
 }
 
-bool rewritten_predict(struct arena *arena, const struct config_listener *l, int route,
-	const struct match_input *in, struct added_rules *ret)
+void rewritten_predict(struct arena *arena, const struct config_listener *l, int route,
+	const struct match_input *in, struct added_rules *to)
 {
 	const struct rewrites *w = l->access->rewrites;
 	struct http_request request = *in->request;
 	struct match_input after = *in;
+	struct added_rules found;
 	unsigned missed;
 
-	ret->n = 0;
 	if (!w || !w->reaches[route].is_rewritten || request.path.n == 0)
-		return false;
+		return;
 	request.path = span_str(rewrites_apply(arena, l, &l->routes[route],
 		arena_printf(arena, "%.*s", (int)request.path.n, (const char *)request.path.p),
 		&missed));
 	after.request = &request;
 	after.skipped = NULL;
-	return !span_eq(request.path, in->request->path) &&
-	       rewritten_evades_rule(l, route, missed, &after, ret);
+	if (span_eq(request.path, in->request->path))
+		return;
+	rewritten_find_rules(l, route, missed, &after, &found);
+	to->has_failed |= found.has_failed;
+	for (size_t i = 0; i < found.n; i++)
+		added_rules_append(to, found.all[i]);
 }

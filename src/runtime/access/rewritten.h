@@ -1,4 +1,4 @@
-/* Keeps a rewritten request from reaching what the rule of another route protects. Thread-safe. */
+/* Gives a rewritten request the rules of the route that its new path belongs to. Thread-safe. */
 #ifndef RUNTIME_ACCESS_REWRITTEN_H
 #define RUNTIME_ACCESS_REWRITTEN_H
 
@@ -8,15 +8,18 @@
 bool rewritten_needs_check(
 	const struct config_listener *l, int route, const struct config_middleware *group);
 
-/* Tests whether the servers of `route` could read in->request->path, the rewritten path, as one for
- * which the client would have to pass another route's access control. If not, *ret has that
- * route's limits, and the rules of the paths that the rewritten one spells in another way.
- * `missed_regexes` counts the rewrites whose `regex` has not matched since the last one that did. */
-bool rewritten_evades_rule(const struct config_listener *l, int route, unsigned missed_regexes,
+/* Lists the rules and limits that a client would meet by requesting in->request->path, the rewritten path, from the
+ * servers of `route`. `missed_regexes` counts the rewrites whose `regex` has not matched since the last one that did.
+ * It changes *in. */
+void rewritten_find_rules(const struct config_listener *l, int route, unsigned missed_regexes,
 	struct match_input *in, struct added_rules *ret);
 
-/* Does the same for a request that has not been rewritten yet, for reports. */
-bool rewritten_predict(struct arena *arena, const struct config_listener *l, int route,
-	const struct match_input *in, struct added_rules *ret);
+/* Appends them for a request that has not been rewritten yet, for reports. */
+void rewritten_predict(struct arena *arena, const struct config_listener *l, int route,
+	const struct match_input *in, struct added_rules *to);
+
+/* Writes the path that a client would request from `route` to reach a rewritten one. */
+void rewritten_put_alias(
+	struct wire_writer *w, const struct config_listener *l, int route, struct span path);
 
 #endif

@@ -1,5 +1,6 @@
 #include "runtime/access/routers.h"
 
+#include "config/access/inheritance.h"
 #include "config/access/prepare.h"
 #include "config/access/server_sets.h"
 #include "runtime/route.h"
@@ -59,15 +60,6 @@ bool access_share_servers(
 
 /* --- routers --- */
 
-static bool may_keep_router(const struct config_route *own, const struct config_listener *l)
-{
-	const struct config_route *site = config_route_site(own);
-
-	return l->n_discovered > 0 && !route_is_discovered(l, (int)(own - l->routes)) &&
-	       config_route_has_backends(own) && !own->is_public && !site->is_public &&
-	       !access_admits_few(access_of_route(site));
-}
-
 bool access_covers_router(const struct config_route *site, const struct config_route *router)
 {
 	size_t n = strlen(site->path) - text_ends(site->path, "/");
@@ -97,8 +89,9 @@ static bool names_container(const struct config_listener *l, const struct config
 bool access_keeps_router(const struct config_route *own, const struct config_route *router,
 	const struct match_input *in)
 {
-	if (!may_keep_router(own, in->listener) || router->closed_by == CLOSED_BY_ENTRYPOINT ||
-		!access_covers_router(config_route_site(own), router))
+	if (!own->may_keep_routers || router->closed_by == CLOSED_BY_ENTRYPOINT ||
+		!(access_covers_router(config_route_site(own), router) ||
+			inheritance_applies(in->listener, own, router)))
 		return false;
 	if (names_container(in->listener, own, router))
 		return true;
@@ -125,17 +118,11 @@ static const struct config_route *absent_router(struct match_input *in, struct s
 	return best;
 }
 
-const struct config_route *access_kept_router(const struct config_route *taker,
+const struct config_route *access_find_router(
 	struct match_input *in, struct span path, bool *has_failed)
 {
-	const struct config_listener *l = in->listener;
-	const struct config_route *router;
-	int found;
+	int found = route_by_labels(in->listener, in, path);
 
-	if (!may_keep_router(taker, l))
-		return NULL;
-	found = route_by_labels(l, in, path);
 	*has_failed |= found == ROUTE_MATCH_LIMIT;
-	router = found >= 0 ? &l->routes[found] : absent_router(in, path);
-	return router && access_keeps_router(taker, router, in) ? router : NULL;
+	return found >= 0 ? &in->listener->routes[found] : absent_router(in, path);
 }

@@ -13,9 +13,9 @@ bool access_covers_router(const struct config_route *site, const struct config_r
 bool access_keeps_router(const struct config_route *own, const struct config_route *router,
 	const struct match_input *in);
 
-/* Returns the router whose rules `taker` keeps for a normalized path, or NULL. Sets *has_failed if a regular expression
- * exceeds its limit. */
-const struct config_route *access_kept_router(const struct config_route *taker,
+/* Returns the router that the labels alone have for a normalized path, or NULL. Sets *has_failed if a regular
+ * expression exceeds its limit. */
+const struct config_route *access_find_router(
 	struct match_input *in, struct span path, bool *has_failed);
 
 /* Tests whether both routes have `files`, and `inner` has a directory that `outer` has under the same URL. */

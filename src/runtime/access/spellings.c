@@ -128,15 +128,15 @@ bool spellings_is_exception(const struct spelling_search *s, const struct config
 	       (taker && reopens(s, taker, spelling));
 }
 
-/* Routes a path among the routes to the request's own servers, and unless `skips_blocks` the blocks. */
-static const struct config_route *route_of(const struct spelling_search *s, struct span path,
+const struct config_route *spellings_route(const struct spelling_search *s, struct span path,
 	bool skips_blocks, const struct config_route **ret_closed_by)
 {
 	struct match_input in = *s->in;
 	int found;
 
 	in.only_servers_of = s->own;
-	in.skips_blocks = skips_blocks;
+	in.skips_blocks |= skips_blocks;
+	in.skips_protection = skips_blocks;
 	in.closed_by = NULL;
 	found = route_reading(in.listener, &in, path);
 	s->in->regex_spent = in.regex_spent;
@@ -153,21 +153,35 @@ static bool is_redirected(const struct spelling_search *s, struct span path)
 	return found >= 0 && config_route_is_redirect(&s->in->listener->routes[found]);
 }
 
+static void add_route(
+	const struct spelling_search *s, const struct config_route *r, struct span spelling)
+{
+	struct added_rules found;
+
+	added_rules_list(&found, r, access_is_block(r), s->in, spelling);
+	s->to->has_failed |= found.has_failed;
+	for (struct added_rule *a = found.all; a < found.all + found.n; a++) {
+		a->reason = ADDED_FOR_SPELLING;
+		if (a->rule.rule_class != ACCESS_LIMIT &&
+			!spellings_is_exception(s, s->own, a->from, spelling))
+			added_rules_put(s->to, s->own, *a, s->in);
+	}
+}
+
 void spellings_add_rules(const struct spelling_search *s, struct span spelling)
 {
-	const struct config_route *router, *other = route_of(s, spelling, false, &router),
+	const struct config_route *router, *other = spellings_route(s, spelling, false, &router),
 					   *carrier = other;
 
 	/* A block protects the servers that would otherwise get its path. */
 	if (other && access_is_block(other))
-		carrier = is_redirected(s, spelling) ? NULL : route_of(s, spelling, true, &router);
+		carrier = is_redirected(s, spelling) ? NULL
+						     : spellings_route(s, spelling, true, &router);
 	if (!carrier || !access_share_servers(s->own, carrier, s->in))
 		return;
-	router = router ? router : access_kept_router(other, s->in, spelling, &s->to->has_failed);
-	if (!spellings_is_exception(s, s->own, other, spelling))
-		added_rules_put(s->to, s->own, other, ADDED_FOR_SPELLING, s->in);
-	if (router && !spellings_is_exception(s, s->own, router, spelling))
-		added_rules_put(s->to, s->own, router, ADDED_FOR_SPELLING, s->in);
+	add_route(s, other, spelling);
+	if (router)
+		add_route(s, router, spelling);
 }
 
 struct first_spelling {

@@ -18,6 +18,11 @@ struct spelling_search {
  * other names of the same file are among them. */
 void spellings_search(const struct spelling_search *s);
 
+/* Routes a path among the routes to the request's own servers, and unless `skips_blocks` the blocks. Sets
+ * *ret_closed_by as route_find() sets match_input.closed_by. */
+const struct config_route *spellings_route(const struct spelling_search *s, struct span path,
+	bool skips_blocks, const struct config_route **ret_closed_by);
+
 /* A `visit` that routes the spelling, and adds the rules that it meets to s->to. */
 void spellings_add_rules(const struct spelling_search *s, struct span spelling);
 

@@ -35,7 +35,7 @@ static bool may_evade_route(const struct own_request *own)
 			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
 
 			if (r != own->route && !config_route_lacks_container(r) &&
-				(r->match || access_is_restricted(r)))
+				(r->match || r->may_inherit || access_is_restricted(r)))
 				return has_several_readings(path);
 		}
 	return false;
@@ -76,10 +76,11 @@ static const char *why_forbidden(const struct forwarding_search *s,
 		    s->request->arrival.listener->routes, l->routes, &offer->found, &own))
 		return "it rewrites the path, and lacks an access rule or limit that this node has "
 		       "on the host";
-	if (member_rules_lack_spelling(
+	if (member_rules_lack_added(
 		    s->request->arrival.listener->routes, l->routes, &offer->found, &own))
-		return "it lacks an access rule that this node has for another spelling of the "
-		       "path";
+		return "it lacks an access rule that the route inherits here, or that this node "
+		       "has for "
+		       "another spelling of the path";
 	if (forwarding_away_bars(s, l, offer->route))
 		return "it lacks an access rule that a stopped container has for the request";
 	return NULL;

@@ -36,7 +36,7 @@ def results(lab, host, path, **options):
     return [lab.get(host, path, headers=headers, **options).result for headers in ((), BOB.items())]
 
 
-def test_a_member_forwards_to_a_starred_route_unless_it_is_left_out(labs):
+def test_a_member_forwards_to_a_starred_route(labs):
     lab = start_with(labs(), [B], [route(A, API), route(C, PASSWORD), route(C, API)])
     assert lab.get(A, "/api/x").result == lab.nodes[1].name
     assert results(lab, C, "/api/x") == [401, lab.nodes[1].name]

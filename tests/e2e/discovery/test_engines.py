@@ -115,6 +115,29 @@ def test_a_published_port_behind_an_access_rule_is_reported(node, engine):
         engine.cli("rm", "--force", "leaky")
 
 
+def test_no_route_drops_the_password_in_the_labels(node, engine):
+    hosts = "Host(`kept.test`) || Host(`www.kept.test`) || Host(`old.kept.test`)"
+    engine.run("kept", on_port("kept", 8080) | {f"traefik.http.{key}": value for key, value in {
+        "routers.kept.rule": hosts, "routers.admin.rule": "Host(`kept.test`) && PathPrefix(`/admin`)",
+        "routers.admin.middlewares": "lock", "routers.files.rule": "Host(`files.test`)",
+        "routers.files.middlewares": "lock", "routers.vpn.rule": "Host(`vpn.test`)", "routers.vpn.middlewares": "lock",
+        "routers.lan.rule": "Host(`lan.test`) && ClientIP(`192.0.2.0/24`)",
+        "middlewares.lock.basicauth.users": "bob:$apr1$salt$" + "a" * 22}.items()}, "--publish=127.0.0.1:8010:8080",
+        port=8080)
+    routes = ", ".join(f'{{ backend = "docker:kept"; {keys} }}' for keys in (
+        'host = "files.test"; path = "/upload"; max_body = "1G";', 'host = "vpn.test"; allow = "127.0.0.0/8";',
+        'host = "lan.test"; rate_limit = { requests = 99; per = "1s"; };'))
+    try:
+        node.conf.write_text(node.conf.read_text().replace("routes = (", f"routes = ( {routes},", 1))
+        node.begin()
+        node.wait("www.kept.test", "kept")
+        for url, status in {"kept.test/admin": 401, "www.kept.test/admin": 401, "files.test/upload": 401,
+                            "vpn.test/": 401, "lan.test/": 403}.items():
+            assert node.get(url.partition("/")[0], "/" + url.partition("/")[2]) == status, url
+    finally:
+        engine.cli("rm", "--force", "kept")
+
+
 @needs_traefik
 def test_traefik_serves_the_same_containers(node, engine):
     """Traefik does not use published ports, so it cannot reach a rootless container. It forgets a sick one."""

@@ -1,8 +1,8 @@
 """An upgrade admits no further request without credentials.
 
 Two versions run one after the other, with the same generated sites, Docker labels and state directory.
-The one exception is a path that ends with /*, which 0.7.0 could leave without requests. It now takes effect as
-written, unless it would get past a login or an address list of the file without `public` or a rule of its own.
+The one exception is a path that ends with /*, which a release could leave without requests. It takes effect as written,
+and keeps the logins and address lists of its host.
 """
 
 import json
@@ -16,9 +16,10 @@ import pytest
 from harness import release
 from harness.actors import AEGISLB
 from harness.cases.labels_generator import OTHER, generate_containers, generate_discovery
-from harness.cases.sites_generator import REQUESTS, A, B, generate, sites_of
+from harness.cases.sites_generator import ADMINS, REQUESTS, A, B, generate, sites_of, visitor
 from harness.lab import wait_until
-from harness.labs.access.doors_lab import INSIDER, STRANGER, DoorsLab, paths
+from harness.labs.access.doors_lab import INSIDER, STRANGER, DoorsLab, doors_in, paths
+from harness.labs.dashboard_lab import write_users
 from harness.labs.discovery_lab import NO_DNS
 from harness.labs.mtls_lab import Daemon
 from harness.peers.docker_mock import Docker
@@ -59,7 +60,8 @@ def is_starred_as_written(routes, has_containers, before, after):
         return False
     route = routes[int(line) - 3]
     parts = [route, route.site or route]
-    may_serve = has_containers or before.status == 404 or any(part.is_public or part.guard for part in parts)
+    may_serve = has_containers or before.status == 404 or any(part.is_public or part.guard for part in parts) or any(
+        other.guard == "BLOCK" or (other.guard and other.hosts != route.hosts) for other in routes)
     return may_serve and any(part.path.endswith("*") for part in parts)
 
 
@@ -103,3 +105,35 @@ def test_a_file_with_starred_paths_still_loads(tmp_path, seed):
             text, _ = generate_file(rng, lab, None, release.built_tree() / "aegislb", stars=True)
             checked = lab.run("-c")
             assert checked.returncode == 0, checked.stderr + text
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 4))))
+def test_inheritance_changes_no_file_that_loaded_without_a_warning(network, tmp_path, seed):
+    """A file that 0.8.0 refuses must be refused, or must let no stranger past a rule of its host."""
+    rng, old, compared = random.Random(seed), release.built_tree("c0dfb828") / "aegislb", 0
+    (tmp_path / "admins").mkdir()
+    write_users(tmp_path / "admins", "ann", password="secret")
+    with DoorsLab(tmp_path, start=False) as lab:
+        while compared < 10:
+            routes = generate(rng, guards=[ADMINS, 'allow = "198.51.100.0/24";'])
+            for route in routes:
+                route.action = rng.choice(["", "", 'backend = "api";'])
+            uses_staff = any("staff" in route.guard for route in routes)
+            text = lab.text(*(site.removesuffix(paths()) for site in sites_of(routes)), top="""
+                backends = ({ name = "app"; APP }, { name = "api"; API });
+                """ + 'middleware = ({ name = "staff"; PASSWORD });' * uses_staff)
+            lab.daemon.write(text)
+            checked = subprocess.run([old, "-c", "-f", lab.daemon.conf], capture_output=True, text=True)
+            requests = [request | visitor(rng, request) for request in rng.sample(REQUESTS, 80)]
+            if checked.returncode == 0:
+                assert lab.run("-c").returncode == 0, text
+            if checked.returncode == 0 and "unprotected route" not in checked.stderr:
+                compared += 1
+                before, after = ([(r.seen.get("application"), r.seen.get("x-line"))
+                                  for r in observe(lab, program, text, requests)] for program in (old, AEGISLB))
+                assert [(q, a, b) for q, a, b in zip(requests, before, after) if a != b] == [], text
+            elif checked.returncode != 0 and lab.run("-c").returncode == 0:
+                examples = doors_in(checked.stderr, "")
+                with lab.daemon.running(text):
+                    assert not [door for door in examples if lab.replay(door).seen], text

@@ -1,6 +1,5 @@
-"""Which rewritten requests are refused, and how the check grows with the number of applications."""
+"""Which rewritten requests get the rules of another route, and how the check grows with the number of applications."""
 
-import json
 import re
 import shutil
 import socket
@@ -22,14 +21,15 @@ STRIP_AND_REPLACE = 'strip_prefix = "/api"; regex = "^/h$"; replacement = "/heal
 
 
 def api(steps='strip_prefix = "/api";', more="APP"):
-    return f'path = "/api"; rewrite = {{ {steps} }}; {more}'
+    """The route is public, so that it inherits nothing, and only its rewrite decides."""
+    return f'path = "/api"; public = true; rewrite = {{ {steps} }}; {more}'
 
 
 def health(steps, path="/health", exact="true"):
-    return f'path = "{path}"; exact = {exact}; rewrite = {{ {steps} }}; APP'
+    return f'path = "{path}"; exact = {exact}; public = true; rewrite = {{ {steps} }}; APP'
 
 
-# Routes, the listener's keys, and the status of each path. 403 comes from the check, unless the path is /admin.
+# Routes, the listener's keys, and the status of each path.
 CASES = {
     "other servers": ([ADMIN, api(more="OTHER")], "", {"/api/admin": 200}),
     "shared server": ([ADMIN, api(more="BOTH")], "", {"/api/admin": 403, "/api/a": 200}),
@@ -37,19 +37,24 @@ CASES = {
     "other settings": ([ADMIN, api(more=LOCAL + "APP")], "", {"/api/admin": 403}),
     "own route": ([ADMIN.replace(VPN, LOCAL), api(), api(more=LOCAL + "APP").replace('"/api"', '"/api/admin"', 1)], "",
                   {"/api/admin": 200}),
-    "exception": ([ADMIN, 'path = "/admin/logo"; APP', api()], "", {"/api/admin/logo": 200, "/api/admin/a": 403}),
-    "refusal": ([f'path = "/admin"; {REFUSE}', "APP", api()], "", {"/api/admin": 403, "/api/a": 200}),
+    "exception": ([ADMIN, 'path = "/admin/logo"; public = true; APP', api()], "",
+                  {"/api/admin/logo": 200, "/api/admin/a": 403}),
+    "inherited rule": ([ADMIN, 'path = "/admin/logo"; APP', api()], "", {"/api/admin/logo": 403}),
+    "rule behind a priority": ([ADMIN, "priority = 1; APP", api(more="priority = 2; APP")], "",
+                               {"/api/admin": 403, "/api/a": 200}),
+    "admitted client": ([ADMIN.replace(VPN, LOCAL), api()], "", {"/api/admin": 200}),
+    "refusal": ([f'path = "/admin"; {REFUSE}', "APP", api()], "", {"/api/admin": 410, "/api/a": 200}),
     "refusal for other servers": ([f'path = "/admin"; {REFUSE}', "OTHER", api()], "", {"/api/admin": 200}),
     "refusal behind a rewrite": ([f'path = "/api/admin"; {REFUSE}', api(), api().replace("/api", "/v1")], "",
-                                 {"/v1/admin": 403, "/v1/a": 200, "/api/a": 200, "/api/api/admin": 200}),
+                                 {"/v1/admin": 410, "/v1/a": 200, "/api/a": 200, "/api/api/admin": 200}),
     "guard with a regex": ([f'path = "/panel"; rewrite = {{ regex = "^/panel"; replacement = "/admin"; }}; {LOCAL} APP',
                             ADMIN.replace(VPN, LOCAL), api()], "",
-                           {"/panel/a": 200, "/api/admin/a": 403, "/api/a": 200}),
+                           {"/panel/a": 200, "/api/admin/a": 200, "/api/a": 200}),
     "default response": ([REFUSE, api()], "", {"/api/a": 200}),
     "regular expression": ([f'match = {{ path_regex = "^/admin"; }}; {REFUSE}', "APP", api()], "",
-                           {"/api/admin": 403, "/api/a": 200}),
+                           {"/api/admin": 410, "/api/a": 200}),
     "client condition": ([f'match = {{ not = {{ client = "192.0.2.0/24"; }}; }}; {REFUSE}', "APP", api()], "",
-                         {"/api/a": 403}),
+                         {"/api/a": 410}),
     "whole site": ([VPN + "APP", api()], "", {"/api/a": 403, "/api": 403}),
     "whole site and a deny list": ([VPN + "APP", api(more='deny = ["192.0.2.1"]; APP')], "", {"/api/a": 403}),
     "whole site and own guard": ([VPN + "APP", api(more=LOCAL + "APP")], "", {"/api/a": 200}),
@@ -137,12 +142,6 @@ def test_rewritten_requests(network, tmp_path):
         with Daemon(tmp_path).running(f"listeners = ({listeners});") as daemon:
             assert {name: {path: status(ports[name], path) for path in expected}
                     for name, (_, _, expected) in CASES.items()} == {name: case[2] for name, case in CASES.items()}
-            daemon.ask("show failures")  # collects the worker's pending failures
-            listed = daemon.ask("show problems")
-            for name, (_, _, expected) in CASES.items():
-                is_refused = any(code == 403 and not path.startswith(("/admin", "/health;"))
-                                 for path, code in expected.items())
-                assert (f"listener l{ports[name]} " in listed) == is_refused, name
             assert "faults: 0" in daemon.ask("diagnose --check")
 
 
@@ -195,10 +194,8 @@ def test_a_container_publishes_only_paths_that_it_guards_itself(network, tmp_pat
         node.docker.come("app", lab.app.port, **guard("own"), **rewrites("own"), **guard("other"))
         node.docker.come("guest", lab.app.port, **rewrites("other"), **rewrites("file"))
         lab.await_containers()
-        problems, client = node.problems("rewrite_refused"), Client("h1", node.port, tmp_path)
+        client = Client("h1", node.port, tmp_path)
         assert {host: {client.request(host, path)["status"] for path in paths} for host in expected} == expected
-        assert set(problems) == {f"{host}.{DOMAIN}{path}" for host in ("other", "file") for path in paths}
-        assert "container app" in problems[f"other.{DOMAIN}/health"]
 
 
 def test_labels_with_a_regex_that_does_not_match(network, tmp_path):
@@ -227,8 +224,6 @@ def test_server_that_moves_to_a_guarded_address(network, tmp_path):
         assert status(port, "/api/admin") == 200
         daemon.ask(f"set server api/a addr 127.0.0.1 port {app.port}")
         wait_until(lambda: status(port, "/api/admin") == 403, 30 * SLOW, "the refusal")
-        wait_until(lambda: "rewrite_refused" in [p["kind"] for p in json.loads(
-            daemon.ask("show problems json"))["problems"]], 30, "the problem")
 
 
 def instructions(folder, n, host, address):

@@ -152,7 +152,7 @@ class Trial:
         is_exact = is_written and not all(any(r.has_host(host) for r in some) for some in (self.routes, self.routers))
         # It also omits the rules that a path gets as another spelling, such as /app.js beside /app.
         is_exact &= target not in PATHS or "another spelling" not in explanation.text
-        is_exact &= "protects the rewritten path" not in explanation.text  # -c has a warning for those
+        is_exact &= "the rewritten path has" not in explanation.text  # -c has a note for those
         self.expect("show routes", claim == enforced if is_exact else claim <= enforced or "nobody" in enforced,
                     f"{host}{target} has {claim or 'everyone'}, but explain says\n{explanation.text}")
         for visitor in (Visitor(self.address(OUTSIDE)), Visitor(self.address(INSIDE), "alice", True),
@@ -188,7 +188,7 @@ class Trial:
             host, target, header, value, client = example.groups()
             # The file is judged without the containers, whose rules may stop the example for now.
             if self.routers and "container" not in finding.text and re.search(
-                    "router of container|protects the rewritten", Explanation(self.lab, host, target).text):
+                    "router of container|the rewritten path has", Explanation(self.lab, host, target).text):
                 continue
             login = re.search(r"gets past the login at line (\d+)", finding.text)
             skipped = self.routes[int(login[1]) - 3].rules if login else []

@@ -111,8 +111,7 @@ def test_address_lists_are_reported_only_if_the_site_admits_more(lab):
         'allow = "100.64.0.0/10"; middleware = "banned";': [],
         'allow = "100.0.0.0/9"; deny = ["100.0.0.0/10", "100.100.1.0/24"];': [],
         'allow = ["100.64.0.0/16", "10.0.0.0/8"]; middleware = "hundred";': [],
-        'allow = "100.64.0.0/10";': ["banned@file"],
-        'allow = "100.64.0.0/10"; deny = "100.100.1.0/25";': ["banned@file"],
+        'allow = "100.64.0.0/10";': [],  # deny lists add up
         'allow = ["100.64.1.0/24", "100.128.0.0"];': ["vpn"],
         'allow = ["100.64.1.0/24", "2001:db8:1::1"];': ["wide"],
         'allow = ["100.64.1.0/24", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"];': ["vpn", "wide"],
@@ -128,23 +127,22 @@ def test_address_lists_are_reported_only_if_the_site_admits_more(lab):
 
 # The router, the site, the ignored label, and the setting that repeats it.
 REPLACED = {
-    "another rule": (API + ";lock", SITE + 'path = "/api"; allow = "198.51.100.0/24"; ', '"lock"', LOCK),
+    "published port": (API + ";lock", 'SITE API path = "/api"; allow = "198.51.100.0/24"; ', '"lock"', LOCK),
     "middleware of the file": (A + ";few@file", SITE, '"few@file"', 'middleware = "few";'),
-    "client": (LAN, SITE, "ClientIP()", "VPN"),
-    "client as a condition": (LAN, SITE, "ClientIP()", 'match = { client = "100.64.0.0/10"; };'),
-    "excluded client": (A + " && !ClientIP(`192.0.2.0/24`)", SITE, "ClientIP()", 'deny = "192.0.2.0/24";'),
+    "client": (LAN, SITE + 'middleware = "wide";', "ClientIP()", "VPN"),
 }
 
 
 @pytest.mark.parametrize("name", REPLACED)
 def test_replaced_guard_is_reported_until_the_site_repeats_it(lab, name):
     router, site, label, guard = REPLACED[name]
-    lab.serve(site)
+    groups = ', { name = "wide"; allow = "198.51.100.0/24"; }'
+    lab.serve(site, groups=groups * ("wide" in site))
     lab.start(router)
     report, = lab.reports()
     assert report["kind"] == "guard_overridden" and label in report["text"] and "hunter2" not in report["text"]
     assert lab.statuses("/api") == [200]
-    lab.serve(site + guard)
+    lab.serve(site + guard, groups=groups * ("wide" in site))
     assert lab.reports() == []
 
 
@@ -155,6 +153,12 @@ KEPT = {
     "priority": (API + ";lock", SITE + "priority = 1; ", 401),
     "entry": (A + ";lock", SITE + paths('path = "/api"; max_body = 9;'), 401),
     "deny list": (A + ";lock", SITE + 'deny = "192.0.2.1";', 401),
+    "below the path": (A + ";lock", SITE + 'path = "/api"; max_body = "1G";', 401),
+    "below the path, on other servers": (A + ";lock", 'SITE API path = "/api";', 401),
+    "another kind of rule": (A + ";lock", SITE + 'allow = ["100.64.0.0/10", "198.51.100.0/24"];', 401),
+    "client": (LAN, SITE + LIMIT, 403),
+    "below a client rule": (LAN, SITE + 'path = "/api";', 403),
+    "excluded client": (A + " && !ClientIP(`198.51.100.0/24`)", SITE, 403),
     "published port": (A + ";vpn", "SITE API ", 403),
     "host pattern": (r"HostRegexp(`^[ab]\.example\.test$`);vpn", SITE, 403),
 }
@@ -167,11 +171,56 @@ def test_site_without_a_rule_keeps_those_of_its_router(lab, name):
     lab.start(router)
     assert lab.reports() == []
     assert lab.statuses("/api") + lab.statuses("/api", BOB, "100.64.0.7") == [status, 200]
-    assert "of container web" in lab.daemon.ask("explain a.example.test/api")
-    if name not in ("priority", "host pattern"):  # the summary names only what is certain for a whole route
-        assert re.search("(?m)^#.*: (login|certain addresses)$", lab.daemon.ask("show routes"))
+    assert "of container web" in lab.daemon.ask("explain a.example.test/api client=198.51.100.200")
+    if name not in ("host pattern", "excluded client"):  # the summary names only what is certain
+        assert re.search("(?m)^#.*: (login|certain addresses)", lab.daemon.ask("show routes"))
     lab.serve("PUBLIC " + site)
     assert lab.statuses("/api") == [200] and lab.reports() == []
+
+
+WHOLE = f"{A} || Host(`www.a.example.test`)"
+LOCKED = A + " && PathPrefix(`/api`);lock"
+
+
+def test_router_for_whole_hosts_keeps_the_login_of_its_service(lab):
+    lab.serve('host = "b.example.test"; API')
+    lab.start(WHOLE, LOCKED)
+    for host in "a.example.test", "www.a.example.test":
+        assert lab.statuses("/ /api /API", host=host) + lab.statuses("/api", BOB, host=host) == [200, 401, 401, 200]
+    assert "give this router a priority label" in lab.daemon.ask("explain a.example.test/api")
+    assert "# a.example.test: everyone\n#   except /api*: login\n" in lab.daemon.ask("show routes")
+    wait_until(lambda: "give the router for the host a priority" in lab.daemon.ask("show failures"), 10, "the advice")
+    lab.serve(SITE + LIMIT)
+    assert lab.statuses("/ /api") == [200, 401]
+
+
+def test_router_with_a_condition_or_a_priority_is_an_exception(lab):
+    lab.serve('host = "b.example.test"; API')
+    lab.start(f"({WHOLE}) && Method(`GET`)", LOCKED)
+    assert lab.statuses("/api") == [200]
+    lab.docker.come("web", lab.app.port, **labels_of("all", WHOLE, entrypoints="https", priority="100"),
+                    **labels_of("api", API, entrypoints="https", middlewares="lock"),
+                    **{"http.middlewares.lock.basicauth.users": OLD})
+    lab.settle()
+    assert lab.statuses("/api") == [200]
+
+
+def test_site_with_a_second_name_keeps_the_login_of_a_router(lab):
+    lab.serve('host = ["a.example.test", "b.example.test"]; ' + WEB)
+    lab.start(A, LOCKED)
+    assert lab.reports() == [] and lab.statuses("/ /api", host="b.example.test") == [200, 401]
+
+
+def test_client_rule_closes_only_what_the_labels_close(lab):
+    lab.serve(SITE)
+    lab.start(LAN + " && PathPrefix(`/api`)")
+    assert lab.statuses("/ /api") + lab.statuses("/api", client="100.64.0.7") == [200, 403, 200]
+    lab.start(LAN, A)
+    assert lab.statuses("/") == [200]
+    lab.start(LAN)
+    for site in "SITE API priority = -1;", SITE + LOCK + "priority = -1;", SITE + 'allow = "198.51.100.0/24";':
+        lab.serve(site)
+        assert lab.statuses("/", BOB) == [200]
 
 
 def test_site_keeps_the_rules_of_a_stopped_container_until_it_is_removed(lab):
@@ -279,12 +328,9 @@ BOTH, BELOW = 'host = ["a.example.test", "b.example.test"]; ' + WEB, SITE + 'pat
 HOOK = paths('path = "/hook"; PUBLIC')
 # The routers, the open site, and the closed one.
 DOORS = {
-    "below the path": ([API + ";lock"], BELOW, BELOW + LOCK),
     "below a client rule": ([LAN], BELOW + 'allow = "100.0.0.0/8";', BELOW + 'allow = "100.64.0.0/11";'),
-    "above a client rule": ([LAN + " && PathPrefix(`/api`)"], SITE, SITE + paths('path_prefix = "/api"; VPN')),
     "second host": ([f"{A} || {B}"], SITE + LOCK + HOOK, BOTH + LOCK + HOOK),
     "second router": ([A, B], SITE + "VPN", BOTH + "VPN"),
-    "second host of the site": ([A, API + ";lock"], BOTH, BOTH + paths('path_prefix = "/api"; ' + LOCK)),
 }
 
 
@@ -366,7 +412,8 @@ def test_labels_of_the_docker_chapter_get_no_report(lab):
 
 
 def test_many_containers_stay_within_the_limit(lab):
-    lab.serve(*(f'host = "c{i}.example.test"; backend = "docker:c{i}"; ' + ("VPN" if i >= 20 else LOCK)
+    lab.serve(*(f'host = "c{i}.example.test"; backend = "docker:c{i}"; '
+                + ("VPN" if i >= 20 else LOCK + 'allow = "100.0.0.0/9";')
                 for i in range(500)))
     for i in range(500):
         lab.docker.come(f"c{i}", 20000 + i, **{

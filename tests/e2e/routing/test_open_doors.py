@@ -4,7 +4,7 @@
 import pytest
 
 from harness.lab import wait_until
-from harness.labs.access.doors_lab import BOB, TUNNEL, DoorsLab, entries, paths
+from harness.labs.access.doors_lab import BOB, INSIDER, TUNNEL, DoorsLab, entries, paths
 from harness.peers.docker_mock import Docker
 
 ADMIN = 'SITE path = "/admin"; PASSWORD APP'
@@ -15,17 +15,6 @@ PROXY = f'trusted_proxies = "{TUNNEL}";'
 
 # The guard, the open site, and a part of the report.
 DOORS = {
-    "path beside a password": ("SITE PASSWORD APP", 'SITE path = "/api"; API', "into the paths of"),
-    "path beside a list": ("SITE VPN APP", 'SITE path = "/api"; API', "/api gets past the allow list at line 3"),
-    "path beside a deny list": ('SITE deny = "192.0.2.0/24"; APP', 'SITE path = "/a"; APP', "from 192.0.2."),
-    "list in place of a password": ("SITE PASSWORD APP", 'SITE path = "/admin"; VPN APP', "from 100."),
-    "list for everyone": ("SITE VPN APP", 'SITE path = "/a"; allow = "0.0.0.0/0"; APP', "allow list"),
-    "header": ("SITE PASSWORD APP", 'SITE match = { header = { name = "Upgrade"; }; }; API', '"Upgrade: x"'),
-    "several conditions": ("SITE VPN APP", r"""SITE match = { method = "POST"; query = { name = "a"; value = "b c"; };
-        cookie = { name = "v"; regex = "^\\d{3}$"; }; not = { path = "/x"; }; }; API""", "POST"),
-    "any token": ("SITE PASSWORD APP", 'SITE match = { header = { name = "Authorization"; prefix = "Bearer "; }; };'
-                  "API", "Bearer"),
-    "ending": (ADMIN, r'SITE match = { path_regex = "\\.(?:css|js)$"; }; priority = 1; APP', "/admin/"),
     "guard without a host": ('path = "/admin"; PASSWORD APP', "SITE APP", "a.example.test:PORT/admin "),
     "block without a host": ('path = "/.git"; BLOCK', "SITE APP", "priority = 1"),
     "outranked block": ("SITE " + DOTFILES, 'SITE path = "/api"; API', "/api/."),
@@ -33,35 +22,27 @@ DOORS = {
                                'SITE path = "/api"; API', "priority = 1"),
     "block of other clients": ('SITE match = { not = { client = "10.0.0.0/8"; }; }; BLOCK',
                                'SITE path = "/api"; API', "priority = 1"),
-    "priority": (ADMIN, "SITE priority = 5; APP", "/admin "),
     "wildcard": ('host = "*.example.test"; VPN APP', "SITE APP", "allow list"),
-    "second name": (ADMIN, 'host = ["a.example.test", "b.example.test"]; APP', "b.example.test:PORT/admin "),
+    "wildcard beside the name": (ADMIN, 'host = ["a.example.test", "*.a.example.test"]; APP', "/admin "),
     "www": ("SITE VPN APP", 'host = "www.a.example.test"; APP', "www.a"),
     "any name": (ADMIN, "APP", "/admin "),
     "regex and strip": (PANEL, STRIP, "/api/admin"),
     "regex and no rewrite": (PANEL, "SITE APP", "PORT/admin"),
 }
 WRITES, TO_API = 'match = { method = "POST"; }; PASSWORD ', 'path = "/api"; API '
-BOTH, LOCKED = 'host = ["a.example.test", "b.example.test"]; ', 'path = "/admin"; PASSWORD '
+BOTH, LOCKED = 'host = ["a.example.test", "*.a.example.test"]; ', 'path = "/admin"; PASSWORD '
 # The sites, the advice, and the sites after following it.
 FIXES = {
-    "entry": (["SITE PASSWORD APP", "SITE " + TO_API], "move this entry", ["SITE PASSWORD APP" + paths(TO_API)]),
-    "other hosts": (["SITE PASSWORD APP", BOTH + TO_API], "repeat that access rule here",
-                    ["SITE PASSWORD APP", BOTH + TO_API + "PASSWORD"]),
-    "second name": ([ADMIN, BOTH + "APP"], "move that access rule into", [BOTH + "APP" + paths(LOCKED)]),
+    "wildcard": ([ADMIN, BOTH + "APP"], "move that access rule into", [BOTH + "APP" + paths(LOCKED)]),
     "no host": ([LOCKED + "APP", "SITE APP"], "add that access rule to", [LOCKED + "APP", "SITE APP" + paths(LOCKED)]),
     "block": ([DOTFILES, "SITE APP"], "priority = 1", [DOTFILES + " priority = 1;", "SITE APP"]),
 }
-PUT, HOOK = 'match = { method = "PUT"; }; ', 'path = "/hook"; PUBLIC'
+HOOK = 'path = "/hook"; PUBLIC'
 TO_ADMIN = PANEL[5:-4]
 TO_ROOT = LOCKED + 'rewrite = { strip_prefix = "/admin"; };'
 WILDCARD = 'host = "*.example.test"; APP'
 # The same, for doors into a site with paths.
 REFUSED = {
-    "condition": (["SITE APP" + paths(WRITES, TO_API)], "add a copy of this entry with that match and access rule",
-                  ["SITE APP" + paths(WRITES, TO_API, TO_API + WRITES)]),
-    "priority": (["SITE APP" + paths(LOCKED, PUT + "priority = 2;")], "priority = 3",
-                 ["SITE APP" + paths(LOCKED + "priority = 3;", PUT + "priority = 2;")]),
     "block of a wildcard": ([WILDCARD + paths(DOTFILES, TO_API)], "priority = 1",
                             [WILDCARD + paths(DOTFILES + " priority = 1;", TO_API)]),
     "entry below a block": (["SITE APP" + paths('path = "/a"; BLOCK', 'path = "/a/b";')], "priority = 1",
@@ -70,8 +51,6 @@ REFUSED = {
                             ["SITE APP" + paths(TO_ADMIN, LOCKED)]),
     "rewrite to the root": (["SITE APP" + paths(TO_ROOT)], "repeat that access rule here",
                             ["SITE APP PASSWORD" + paths(TO_ROOT)]),
-    "separate entry": (["SITE PASSWORD APP" + paths(HOOK), "SITE " + TO_API], "move this entry",
-                       ["SITE PASSWORD APP" + paths(HOOK, TO_API)]),
     "same servers": ([WILDCARD + paths(LOCKED), "SITE APP"], "add that access rule to",
                      [WILDCARD + paths(LOCKED), "SITE APP" + paths(LOCKED)]),
 }
@@ -138,7 +117,8 @@ def test_mark_of_a_site_covers_its_entries(lab):
     site, upload = 'SITE path = "/a"; PUBLIC VPN APP', 'path = "/a/b/upload"; max_body = 9;'
     assert lab.load("SITE IDENTITY APP", site + paths(upload)) == []
     assert lab.statuses("/a/b/upload") == [403]
-    assert len(lab.refusals(site + paths(upload, WRITES))) == 1
+    assert lab.load(site + paths(upload, WRITES)) == []
+    assert lab.statuses("/a/b/upload", client=INSIDER, method="POST") == [401]
 
 
 @pytest.mark.parametrize("name", FIXES)
@@ -167,13 +147,6 @@ def test_loopback_of_two_nodes_is_two_servers(lab, server, node, n):
     servers = f'servers = "{server}:8080";'
     assert len(lab.refusals(f'SITE PASSWORD {servers} nodes = "a";' + paths(HOOK),
                             f'host = "www.a.example.test"; {servers} nodes = "{node}";')) == n
-
-
-def test_entry_below_a_public_one_does_not_drop_its_login_in_silence(lab):
-    (lab.folder / "admins").write_text((lab.folder / "users").read_text())
-    admins = 'auth = { users = "admins"; };'
-    assert lab.refusals("SITE APP PASSWORD" + paths('path = "/a"; PUBLIC ' + admins, 'path = "/a/b";'))
-    assert lab.load("SITE APP PASSWORD" + paths('path = "/a"; PUBLIC ' + admins, 'path = "/a/b";' + admins)) == []
 
 
 def test_other_listener(lab):
@@ -350,8 +323,8 @@ def test_address_of_a_container_makes_no_file_invalid(own_lab):
 
 def test_many_paths_of_one_host(lab):
     routes = [f'SITE path = "/c{i}/"; VPN backend = "app";' for i in range(5000)]
-    door, = lab.load(*routes, 'SITE path = "/c4999/x"; APP', top='backends = ({ name = "app"; APP });')
-    assert "/c4999/x " in door.text
+    assert lab.load(*routes, 'SITE path = "/c4999/x"; APP', "SITE APP", top='backends = ({ name = "app"; APP });') == []
+    assert "/c4999/x inherits" in lab.run("-c").stderr and lab.statuses("/c4999/x /x") == [403, 200]
 
 
 def test_many_sites(lab):

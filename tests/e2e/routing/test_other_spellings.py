@@ -129,11 +129,11 @@ def test_rewritten_spelling_needs_the_rule_too(lab):
     moved = 'path = "/panel"; rewrite = { strip_prefix = "/panel"; add_prefix = "/admin"; };'
     for protected in 'path = "/admin";', moved:
         lab.load(f'SITE APP path = "/api"; {strip}', f"SITE APP {protected} PASSWORD")
-        assert lab.statuses("/api/admin /api/Admin /api/admin.json /api/index.php/admin") == [403, 401, 401, 401]
+        assert lab.statuses("/api/admin /api/Admin /api/admin.json /api/index.php/admin") == [401] * 4
         assert lab.statuses("/api/x") == [200]
         assert lab.visit("/api/admin.json", BOB).seen["target"] == "/admin.json"
         assert "auth     basic" in lab.run("--explain", "a.example.test/api/admin.json").stdout
-        assert "the client gets 403" in lab.run("--explain", "a.example.test/api/admin").stdout
+        assert "the rewritten path has the rules" in lab.run("--explain", "a.example.test/api/admin").stdout
 
 
 def test_folder_has_no_extensions(lab):
@@ -154,25 +154,22 @@ def test_identity_headers_are_removed_for_the_same_servers(lab):
         assert (seen["authorization"], seen["cookie"]) == ("Bearer own", "a=b")
 
 
-def test_login_with_another_service_is_a_warning(lab):
+def test_login_with_another_service_replaces_none_outside_its_path(lab):
     def login(backend):
         return f'forward_auth = {{ url = "http://login.test/auth"; backend = "{backend}"; }};'
 
     top = 'backends = ({ name = "staff"; LOGIN }, { name = "same"; LOGIN }, { name = "guests"; API });'
     site = "SITE APP" + paths('path = "/admin"; ' + login("staff"))
-    for other in "", 'path = "/admin"; exact = true;':
-        first = f'SITE APP priority = 1; match = {{ method = "GET"; }}; {other} '
-        found, = lab.load(site, first + login("guests"), top=top)
-        assert "/admin gets past the login" in found.text
+    assert lab.load(site, 'SITE APP priority = 1; match = { method = "GET"; }; ' + login("guests"), top=top) == []
+    assert lab.statuses("/ /admin") == [200, 401]
     assert lab.load(site, f'SITE APP priority = 1; path = "/admin"; exact = true; {login("same")}', top=top) == []
 
 
 def test_all_public_ipv6_addresses_are_everyone_for_the_check_too(lab):
     wide = 'path = "/api"; allow = ["100.64.0.0/10", "2000::/3"];'
     for sites in ["SITE APP VPN" + paths(wide)], ["SITE APP VPN", "SITE APP " + wide]:
-        found, = lab.load(*sites)
-        assert "/api from 2000::1 gets past the allow list" in found.text
-        assert "except /api: everyone" in lab.daemon.ask("show routes")
+        assert lab.load(*sites) == [] and "/api from 2000::1 inherits the allow list" in lab.run("-c").stderr
+        assert lab.statuses("/api", client="2001:db8::7") == [403]
 
 
 def test_check_of_a_site_grows_with_its_hosts(lab):

@@ -256,7 +256,7 @@ def test_guard_follows_its_regex(lab):
     assert lab.load("SITE APP" + paths(
         'path = "/panel"; API PASSWORD rewrite = { regex = "^/panel(.*)"; replacement = "/admin$1"; };',
         'path = "/api"; API rewrite = { strip_prefix = "/api"; };')) == []
-    assert lab.statuses("/panel /api/admin /api/admin/x /api/x") == [401, 403, 403, 200]
+    assert lab.statuses("/panel /api/admin /api/admin/x /api/x") == [401, 401, 401, 200]
     assert lab.visit("/panel/x", BOB).seen["target"] == "/admin/x"
 
 

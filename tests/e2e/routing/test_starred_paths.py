@@ -1,6 +1,5 @@
-"""A path that ends with /* means the path without it, unless the route would get past an access rule by accident."""
+"""A path that ends with /* means the path without it."""
 
-import json
 import re
 import resource
 from base64 import b64encode
@@ -27,16 +26,6 @@ def lab(network, tmp_path_factory):
 
 def star_warnings(lab):
     return re.findall(r"(?:this \* is not a wildcard|means the same path|despite the \*)(.*)", lab.run("-c").stderr)
-
-
-def left_out(lab):
-    """Returns the line and the text of each problem. -c and `show routes` must agree with them."""
-    listed = json.loads(lab.daemon.ask("show problems json"))["problems"]
-    problems = [p for p in listed if p["kind"] == "route_left_out"]
-    assert all(f"{p['subject']}: {p['text']}" in lab.run("-c").stderr for p in problems)
-    assert bool(problems) == ('"left_out": true' in json.dumps(json.loads(lab.daemon.ask("show routes json"))))
-    assert bool(problems) == ("-> left out" in lab.daemon.ask("show routes")) == ("left out" in lab.run("-c").stderr)
-    return {int(p["subject"].rpartition(":")[2]): p["text"] for p in problems}
 
 
 @pytest.mark.parametrize("sites, https", [
@@ -78,7 +67,7 @@ def test_strip_prefix_ignores_a_final_star(lab, prefix, sent):
 @pytest.mark.parametrize("sites, request_", [
     (["SITE APP PASSWORD" + paths(API + "API PUBLIC")], {}),
     (["SITE APP PASSWORD", "SITE API PUBLIC " + API], {}),
-    (["SITE APP VPN", "SITE API PASSWORD " + API], {"headers": BOB}),
+    (["SITE APP VPN", "SITE API PASSWORD " + API], {"headers": BOB, "client": INSIDER}),
     (["SITE APP VPN" + paths(API + 'API allow = "198.51.100.0/24";')], {}),
     (["SITE BLOCK" + paths(API + "API")], {}),
     ([WILDCARD + "APP PASSWORD", "SITE APP PUBLIC", "SITE API " + API], {}),
@@ -90,36 +79,30 @@ def test_strip_prefix_ignores_a_final_star(lab, prefix, sent):
         "block_for_any_host", "login_for_any_host", "inherited_password"])
 def test_a_route_takes_effect_as_written(lab, sites, request_):
     lab.load(*sites)
-    assert left_out(lab) == {} and lab.visit("/api/x", **request_).seen["application"] == "API"
+    assert lab.visit("/api/x", **request_).seen["application"] == "API"
 
 
 @pytest.mark.parametrize("sites, rule, status", [
     (["SITE APP PASSWORD", "SITE API " + API], "login", 401),
     (["SITE APP VPN", 'SITE API max_body = "1M"; ' + API], "allow list", 403),
     (['SITE APP deny = "198.51.100.0/24";', "SITE API " + API], "deny list", 403),
-    (['SITE BLOCK path = "/api/x";', "SITE API priority = 1; " + API], "block", 403),
-    (['SITE BLOCK path = "/api/x/*";', "SITE API priority = 1; " + API], "block", 403),
-    ([WILDCARD + "APP PASSWORD", "SITE API " + API], "login", 401),
     (["SITE APP PASSWORD", WILDCARD + "API priority = 1; " + API], "login", 401),
     (['SITE APP PASSWORD match = { method = "GET"; };', "SITE API " + API], "login", 401),
-    ([WILDCARD + "APP PASSWORD", 'SITE APP path = "/*";'], "login", 401),
-], ids=["login", "allow", "deny", "block", "starred_block", "wildcard", "from_wildcard", "condition", "whole_host"])
-def test_a_route_that_would_get_past_a_rule_is_left_out(lab, sites, rule, status):
-    assert lab.load(*sites) == []
-    text = left_out(lab)[4]
-    assert f"gets past the {rule} at line 3" in text and "public = true" in text
+], ids=["login", "allow", "deny", "from_wildcard", "condition"])
+def test_a_route_is_served_and_keeps_the_rule(lab, sites, rule, status):
+    assert lab.load(*sites) == [] and f"inherits the {rule} at line 3" in lab.run("-c").stderr
     assert lab.statuses("/api/x") == [status]
-    assert "API" not in [lab.visit(path, BOB, INSIDER).seen.get("application") for path in ("/api/x", "/api/*")]
+    assert lab.visit("/api/x", BOB, INSIDER).seen["application"] == "API"
 
 
-def test_a_route_below_one_that_is_left_out_is_left_out_too(lab):
-    lab.load("SITE APP PASSWORD", 'SITE API path = "/api/x/*";', "SITE API priority = 1; " + API)
-    assert set(left_out(lab)) == {4, 5} and lab.statuses("/api /api/x/y") == [401, 401]
-
-
-def test_an_entry_that_would_get_past_another_is_left_out(lab):
-    lab.load("SITE APP VPN" + paths('match = { method = "POST"; }; PASSWORD', API + "API"))
-    assert set(left_out(lab)) == {5} and lab.statuses("/api/x", client=INSIDER, method="POST") == [401]
+@pytest.mark.parametrize("sites, http", [
+    (["SITE APP" + paths('path = "/api/x"; BLOCK', API + "priority = 1;")], ""),
+    ([WILDCARD + "APP PASSWORD" + paths('path = "/hook"; PUBLIC'), "SITE APP " + API], ""),
+    (["SITE APP PASSWORD" + paths('path = "/hook"; PUBLIC')], "routes = " + entries("SITE APP " + API)),
+], ids=["block", "wildcard", "listener"])
+def test_a_way_around_a_rule_is_only_a_warning(lab, sites, http):
+    """Without the star, it is an error. A stored revision can have the star, and cannot be edited."""
+    assert lab.load(*sites, http=http)
 
 
 @pytest.mark.parametrize("sites", [
@@ -130,17 +113,9 @@ def test_an_entry_that_would_get_past_another_is_left_out(lab):
     ['SITE APP PASSWORD VPN match = { method = "POST"; };',
      "SITE APP PASSWORD" + paths('match = { method = "GET"; }; PUBLIC', API + "API")],
 ], ids=["below_public", "block", "other_site", "narrower_host", "beside_public"])
-def test_leaving_out_an_entry_never_drops_the_rule_that_it_inherits(lab, sites):
+def test_an_entry_keeps_the_rule_of_its_site(lab, sites):
     lab.load(*sites)
-    assert left_out(lab) == {} and lab.statuses("/api/a/x") == [401]
-
-
-def test_a_long_search_for_rewrites_does_not_let_a_star_through(lab):
-    site = 'host = "b.example.test"; backend = "app"; '
-    lab.load(*(site + f'VPN path = "/t{i}"; rewrite = {{ strip_prefix = "/t{i}"; }};' for i in range(200)),
-             *(site + f'path = "/o{i}/*"; rewrite = {{ add_prefix = "/a{i}"; }};' for i in range(200)),
-             "SITE APP PASSWORD", "SITE API " + API, top='backends = ({ name = "app"; APP });')
-    assert lab.statuses("/api/x") == [401]
+    assert lab.statuses("/api/a/x") == [401]
 
 
 def test_a_starred_rule_over_another_folder_is_only_a_warning(lab):
@@ -148,28 +123,6 @@ def test_a_starred_rule_over_another_folder_is_only_a_warning(lab):
     door, = lab.load(f'SITE files = "{lab.folder}/site";' + paths(
         ADMIN + "PASSWORD", f'path = "/downloads"; files = "{lab.folder}/site/admin/downloads";'))
     assert "past the access rule at line 4" in door.text
-
-
-@pytest.mark.parametrize("guarded, https, route", [
-    ("SITE APP PASSWORD", "", 'SITE APP path = "/*";'),
-    ("SITE APP PASSWORD", "", "APP " + API),
-    (WILDCARD + "APP VPN " + API, "", "SITE APP " + API),
-    ("SITE APP", "PASSWORD", "SITE APP " + API),
-    ("SITE APP PASSWORD", "", "SITE API" + paths(API + "APP")),
-], ids=["whole", "any_host", "starred", "listener_login", "entry"])
-def test_a_route_on_another_listener_is_no_way_around_a_rule(lab, guarded, https, route):
-    lab.load(guarded, https=https, http="routes = " + entries(route))
-    assert len(left_out(lab)) == 1 and lab.visit("/api/x", tls=False).seen.get("application") != "APP"
-
-
-def test_a_folder_that_has_a_protected_one_is_left_out(lab):
-    (lab.folder / "www/private").mkdir(parents=True)
-    (lab.folder / "www/private/key").write_text("secret")
-    lab.load(f'SITE PASSWORD files = "{lab.folder}/www/private";',
-             f'host = "b.example.test"; path = "/all/*"; files = "{lab.folder}/www";'
-             + paths('path = "/all/private/key"; exact = true; PASSWORD'))
-    assert set(left_out(lab)) == {4} and lab.statuses("/all/private/", host="b.example.test") == [404]
-    assert lab.statuses("/all/private/key", BOB, host="b.example.test") == [200]
 
 
 @pytest.mark.parametrize("sites, result", [
@@ -184,13 +137,13 @@ def test_a_folder_that_has_a_protected_one_is_left_out(lab):
 def test_ordinary_routes_ignore_the_rules_of_other_routes(lab, sites, result):
     lab.load(*sites, http="routes = " + entries("LOGIN PASSWORD"))
     response = lab.visit("/api/x", BOB, INSIDER)
-    assert left_out(lab) == {} and response.seen.get("application", response.status) == result
+    assert response.seen.get("application", response.status) == result
 
 
 def test_rules_for_other_hosts_and_paths_do_not_count(lab):
     lab.load("SITE API " + API, 'SITE API PASSWORD path = "/admin";', 'host = "b.example.test"; API PASSWORD',
              http="VPN routes = " + entries("respond = { status = 404; };"))
-    assert left_out(lab) == {} and lab.statuses("/api/x") == [200]
+    assert lab.statuses("/api/x") == [200]
 
 
 def test_many_stars_load_about_as_fast_as_other_paths(lab):
@@ -231,12 +184,12 @@ def test_beside_the_same_path_without_a_star_it_covers_what_is_below(lab, sites,
 def test_an_entry_stays_within_a_site_whose_path_has_the_slash(lab, outer, entry, statuses):
     lab.load("SITE APP " + outer + paths(ADMIN + entry))
     assert lab.statuses("/admin /admin/x") == statuses
-    assert ("is left out; merge the two" in lab.run("-c").stderr) == (200 in statuses)
+    assert ("only matches a literal *; merge the two" in lab.run("-c").stderr) == (200 in statuses)
 
 
 def test_a_site_with_the_slash_still_loads_beside_the_same_prefix(lab):
     lab.load('SITE APP path = "/admin/";' + paths(ADMIN + "PASSWORD"), 'SITE API path_prefix = "/admin/";')
-    assert "is left out; merge the two" in lab.run("-c").stderr
+    assert "only matches a literal *; merge the two" in lab.run("-c").stderr
 
 
 def test_an_entry_outside_its_site_is_an_error(lab):
@@ -270,9 +223,9 @@ def test_an_encoded_star_is_literal(lab):
     ('', 'SITE APP path = "/admin/logs";'),
     ('path = "/admin/logs"; max_body = "1M";', 'SITE APP path = "/admin/logs/a";'),
 ], ids=["own", "inherited"])
-def test_a_door_that_the_star_reveals_is_only_a_warning(lab, entry, other):
-    doors = lab.load("SITE APP" + paths(ADMIN + "PASSWORD", *filter(None, [entry])), other)
-    assert doors and all("gets past the login" in door.text for door in doors)
+def test_a_separate_route_keeps_the_password_of_a_starred_entry(lab, entry, other):
+    assert lab.load("SITE APP" + paths(ADMIN + "PASSWORD", *filter(None, [entry])), other) == []
+    assert lab.statuses("/admin/logs/a") == [401]
 
 
 def test_the_reports_agree_and_the_backend_keeps_its_name(lab):
@@ -286,7 +239,7 @@ def test_the_printed_file_means_the_same(lab):
     lab.check("SITE APP PASSWORD" + paths(ADMIN + "VPN"), "SITE API " + API)
     lab.daemon.conf.write_text(lab.run("--print-config").stdout)
     lab.daemon.ask("reload")
-    assert len(left_out(lab)) == 1 and lab.statuses("/api/x /admin/x") == [401, 403]
+    assert lab.statuses("/api/x /admin/x") == [401, 403]
 
 
 @pytest.fixture
@@ -308,9 +261,9 @@ def test_a_star_works_on_a_listener_with_containers(with_docker):
         assert [lab.visit(path, host=host).seen["application"] for path in ("/", "/api/x")] == ["APP", "API"]
 
 
-def test_a_route_that_is_left_out_opens_nothing_to_a_container(with_docker):
+def test_a_route_that_inherits_opens_nothing_to_a_container(with_docker):
     lab = with_docker
     lab.load(WILDCARD + "APP PASSWORD", WILDCARD + "API " + API, top=lab.discovery)
     lab.docker.come("web", lab.app.port, **router("a", "Host(`a.example.test`)"), **router("c", "Host(`c.test`)"))
     wait_until(lambda: lab.statuses("/", host="c.test") == [200], 30, "the container")
-    assert set(left_out(lab)) == {4} and lab.statuses("/ /api/x") == [401, 401]
+    assert lab.statuses("/ /api/x") == [401, 401]

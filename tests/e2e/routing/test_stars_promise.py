@@ -1,6 +1,6 @@
 """Generated sites, paths, rules and labels, once with starred paths and once without the stars.
 
-The starred file admits no request that the other refuses. Unless it leaves out a route, the two respond alike.
+The two files respond alike.
 """
 
 import collections
@@ -29,7 +29,7 @@ def without_stars(sites):
 
 
 def generate_sites(rng, lab, top):
-    """Returns starred sites that also load without their stars, and their routes."""
+    """Returns starred sites that also load without their stars."""
     while True:
         routes = generate(rng, stars=True)
         for route in routes:
@@ -39,7 +39,7 @@ def generate_sites(rng, lab, top):
                 route.is_public = not route.guard and rng.random() < 0.4
         sites = [site.removesuffix(paths()) for site in sites_of(routes)]
         if sites != without_stars(sites) and lab.check(*without_stars(sites), top=top).returncode == 0:
-            return sites, routes
+            return sites
 
 
 def generate_request(rng):
@@ -64,15 +64,11 @@ def observe(lab, sites, top, requests):
 
 
 def compare(rng, lab, top, counts):
-    sites, routes = generate_sites(rng, lab, top)
+    sites = generate_sites(rng, lab, top)
     requests = [generate_request(rng) for _ in range(40)]
     plain, starred = (observe(lab, version, top, requests) for version in (without_stars(sites), sites))
-    leaves_out = "left out" in lab.daemon.ask("show routes")
-    counts["left out"] += leaves_out
     for request, without, result in zip(requests, plain, starred):
-        # An open route gets 503 where it lacks a container's rule. Left out, it may give way to a route with that rule.
-        has_passed_rule = without[0] == 503 and result[2] and routes[int(result[2]) - 3].guard
-        assert result == without or (leaves_out and (without[1] or not result[1] or has_passed_rule)), request
+        assert result == without, request
         counts[result[1]] += 1
 
 

@@ -31,7 +31,7 @@ def statuses(lab, path="/", **more):
 @pytest.mark.parametrize("sites", [
     [RECIPE],
     ["SITE APP PASSWORD", f"SITE APP {LAN} PUBLIC"],
-    ["SITE APP PASSWORD", f"SITE APP {LAN} VPN"],
+    ["SITE APP PASSWORD", f"SITE APP {LAN} VPN PUBLIC"],
     ["SITE APP PUBLIC" + paths(NOT_LAN + " PASSWORD")],
     ['SITE respond = { body = "hello"; }; PASSWORD' + paths(LAN + " PUBLIC")],
     ["SITE respond = { status_page = true; }; PASSWORD" + paths(LAN + " PUBLIC")]],

@@ -21,6 +21,7 @@ def serving_nodes(node, host):
 
 def test_apply_prints_an_open_door_until_it_is_closed(tmp_path):
     flat = web(site("www", PASSWORD), site("www", 'path = "/api";'))
+    flat = flat.replace('"www.example.org"', '"*.example.org"', 1)
     door = ":4: unprotected route: GET https://www.example.org/api gets past the login at line 3"
     with Cluster(tmp_path, 2) as cluster:
         nodes = cluster.start(2)
@@ -30,13 +31,13 @@ def test_apply_prints_an_open_door_until_it_is_closed(tmp_path):
         for node in nodes:
             assert statuses(node, "/ /api") == [401, 200] and "/api" in node.problems()["open_door"]
             assert door in node.output("aegislb -c -f /etc/aegislb.conf 2>&1")
-        output = cluster.must_apply(web(site("www", PASSWORD + 'paths = ( { path = "/api"; } );')), files=FILES)
+        output = cluster.must_apply(web(site("www", PASSWORD), site("www", 'path = "/api";')), files=FILES)
         assert "unprotected route" not in output
         for node in nodes:
             assert statuses(node, "/ /api") == [401, 401] and "open_door" not in node.problems()
 
 
-def test_a_route_that_is_left_out_is_no_loss_until_it_is_public(tmp_path):
+def test_a_route_that_inherits_is_no_loss_until_it_is_public(tmp_path):
     def revision(keys, **more):
         return web(site("www", PASSWORD), site("www", 'path = "/api/*";' + keys), **more)
 
@@ -44,9 +45,9 @@ def test_a_route_that_is_left_out_is_no_loss_until_it_is_public(tmp_path):
         nodes = cluster.start(2)
         for mark in "first", "second":
             output = cluster.must_apply(revision("", mark=mark), files=FILES)
-            assert "this route is left out" in output and "loses" not in output, output
+            assert "loses" not in output, output
         for node in nodes:
-            assert statuses(node, "/api/x") == [401] and "public = true" in node.problems()["route_left_out"]
+            assert statuses(node, "/api/x") == [401]
         assert "www.example.org/api loses" in cluster.must_apply(revision("public = true;"), files=FILES)
         assert [statuses(node, "/ /api/x") for node in nodes] == [[401, 200]] * 2
 
@@ -62,7 +63,7 @@ def test_no_node_runs_a_revision_with_a_door_into_paths(tmp_path):
 
     with Cluster(tmp_path, 2) as cluster:
         first, second = cluster.start(2)
-        status, output = first.apply(web(site("www", keys), site("www", 'path = "/admin/a";')), files=FILES)
+        status, output = first.apply(web(site("www", keys), site("*", "")), files=FILES)
         assert status != 0 and "unprotected route" in output and cluster.mark() == "base"
         # This door exists only together with the local file of a node that misses the apply.
         second.stop()

@@ -147,10 +147,7 @@ static void show_http(struct command *cmd, const struct config_listener *l)
 				textbuf_fmt(cmd->out, " if %s", route->match_text);
 			write_middleware(cmd->out, l, route);
 			textbuf_str(cmd->out, " -> ");
-			if (route->star == STAR_LEFT_OUT)
-				textbuf_str(cmd->out, "left out; `show problems` says why\n");
-			else
-				write_action(cmd, route);
+			write_action(cmd, route);
 		} while (++n < route->n_names);
 	}
 }

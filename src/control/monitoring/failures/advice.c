@@ -174,7 +174,19 @@ static const struct cause_advice *access_advice(const struct failure *f)
 	static const struct cause_advice kept_rule = {BLAME_CLIENT, NULL,
 		"the site keeps the access rule of container <detail>, which refused the request",
 		"if the client should get in, correct that container's labels, or give the site a "
-		"rule of its own or public = true"};
+		"rule of the same kind or public = true;"};
+	static const struct cause_advice inherited = {BLAME_CLIENT, NULL,
+		"the route inherits the access rule at <detail>, which refused the request",
+		"if everyone should get in, add public = true; to the route"};
+	static const struct cause_advice of_labels = {BLAME_CLIENT, NULL,
+		"the router for the whole host keeps the access rule of another router of "
+		"<detail>, "
+		"which refused the request",
+		"if everyone should get in, give the router for the host a priority label"};
+	static const struct cause_advice rewritten = {BLAME_CLIENT, NULL,
+		"the rewritten path has the access rule of <detail>, which refused the request",
+		"if everyone should get one such path, give it a route with exact = true; and the "
+		"same rewrite"};
 	static const struct cause_advice closed_router = {BLAME_NODE, NULL,
 		"the site keeps the access rule of container <detail>, which cannot be applied",
 		"see `show discovery`; start or remove that container, or give the site a rule of "
@@ -182,6 +194,12 @@ static const struct cause_advice *access_advice(const struct failure *f)
 
 	if (strcmp(f->key, FAILURE_KEY_ROUTER) == 0)
 		return failure_reason(f) == END_ANSWERED ? &closed_router : &kept_rule;
+	if (strcmp(f->key, FAILURE_KEY_INHERITED) == 0)
+		return &inherited;
+	if (strcmp(f->key, FAILURE_KEY_LABELS) == 0)
+		return &of_labels;
+	if (strcmp(f->key, FAILURE_KEY_REWRITE) == 0)
+		return &rewritten;
 	if (strcmp(f->key, FAILURE_KEY_SPELLING) == 0)
 		return &spelling;
 	return strcmp(f->key, FAILURE_KEY_STATUS) == 0 ? &private_status : NULL;
@@ -339,10 +357,15 @@ void failure_describe(const struct failure *f, struct textbuf *out)
 		textbuf_fmt(out, " (%s)", f->detail);
 }
 
+static bool is_of_other_route(const struct failure *f)
+{
+	return access_advice(f) && !text_eq(f->key, FAILURE_KEY_STATUS);
+}
+
 void failure_advise(const struct failure *f, struct textbuf *out)
 {
 	for (size_t i = 0; i < sizeof(clues) / sizeof(clues[0]); i++)
-		if (text_eq(f->clue.name, clues[i].name) && !text_eq(f->key, FAILURE_KEY_SPELLING))
+		if (text_eq(f->clue.name, clues[i].name) && !is_of_other_route(f))
 			return expand(f, clues[i].fix, out);
 	expand(f, advice_of(f)->fix, out);
 }

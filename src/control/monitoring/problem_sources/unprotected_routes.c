@@ -17,24 +17,6 @@ PROBLEM_KIND(guard_overridden, PROBLEM_WARNING,
 	"Copy the label's settings to the site and reload, remove the label, or mark the site with "
 	"`public = true`.");
 
-PROBLEM_KIND(route_left_out, PROBLEM_WARNING,
-	"A route whose path ends with `/*` gets no requests, because it would "
-	"[get past an access rule](routing.md#how-paths-match).",
-	"Give it that rule, or mark it with `public = true`.");
-
-static void list_left_out(const struct config *c, struct problems *list)
-{
-	size_t n = 0;
-
-	for (const struct audit_finding *d = c->findings; d; d = d->next) {
-		struct problem p = problem_route_left_out;
-
-		p.affects = d->host;
-		if (d->kind == FINDING_LEFT_OUT && ++n <= LISTED_MAX)
-			problems_add(list, &p, d->place, "%s", d->text);
-	}
-}
-
 /* Lists each host once, because the subject identifies the alert. */
 static void list_overrides(const struct config *c, struct problems *list)
 {
@@ -55,7 +37,6 @@ void problems_of_unprotected_routes(const struct config *c, struct problems *lis
 	size_t n = 0;
 
 	list_overrides(c, list);
-	list_left_out(c, list);
 	for (const struct audit_finding *d = c->findings; d; d = d->next) {
 		struct problem p = problem_open_door;
 

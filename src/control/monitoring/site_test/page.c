@@ -33,7 +33,7 @@ static void read_middleware(struct page *p)
 
 		if (m->rewrite.host)
 			p->rewritten_host = m->rewrite.host;
-		p->is_guarded |= m->protects;
+		p->is_guarded |= config_middleware_protects(m);
 		p->strips_prefix |= m->rewrite.strip_prefixes.n > 0;
 		p->edits_headers |= m->headers.n_request_set + m->headers.n_request_remove > 0;
 		p->takes_authorization |= m->auth.users != NULL;

@@ -3,13 +3,14 @@
 #include "config/access/prepare.h"
 #include "config/access/status_routes.h"
 #include "config/middleware/settings.h"
+#include "config/routing/condition.h"
 #include "config/routing/offload.h"
 #include "control/routing/announcements/absent_routes.h"
 #include "runtime/access/added.h"
 #include "runtime/access/protected_routes.h"
-#include "runtime/access/routers.h"
 #include "runtime/forwarding/choice.h"
 #include "runtime/local_hosts.h"
+#include "runtime/route.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -20,6 +21,7 @@ struct candidate {
 	struct host_rule rule;
 	size_t depth, position; /* of its host pattern, and among that pattern's routes */
 	bool is_discovered;
+	struct host_rule *parts; /* of its route that inherit further rules, in reverse order */
 };
 
 /* One host on one listener. */
@@ -34,6 +36,7 @@ struct survey {
 	struct candidate *all;
 	size_t n;
 	struct host_rule general, *exceptions;
+	struct host_rule *general_parts;
 	bool is_named, has_route;
 };
 
@@ -233,80 +236,96 @@ static bool gets_request(const struct survey *s, const struct config_route *r, c
 	return absent_routes_find(&request) == r;
 }
 
-static bool comes_first(const struct config_route *router, const struct config_route *other)
+/* Lists the rules that `r` inherits for a typical request of the route `typical`. */
+static void find_inherited(const struct survey *s, const struct config_route *r,
+	const struct config_route *typical, struct added_rules *ret)
 {
-	return config_route_lacks_container(router) != config_route_lacks_container(other)
-		       ? config_route_lacks_container(other)
-		       : router->priority > other->priority;
+	const struct snapshot *v = current_snapshot(s);
+	const struct http_request get = {.method_text = span_str("GET"),
+		.path = span_str(typical->path[0] ? typical->path : "/")};
+	struct match_input in = {.host = s->host,
+		.request = &get,
+		.listener = s->listener,
+		.snapshot = v,
+		.generation = v ? v->generation : NULL,
+		.assumed_match = typical->match_text};
+
+	added_rules_find(ret, r, &in);
 }
 
-static unsigned kept_needs(const struct survey *s, const struct config_route *own,
-	const struct config_route *router, const struct match_input *in)
+/* Adds the inherited rules that all requests of `typical` meet on the rule's route. */
+static struct host_rule with_inherited(
+	const struct survey *s, struct host_rule rule, const struct config_route *typical)
 {
-	struct added_rules kept = {0};
-	unsigned needs = 0;
+	const struct config_route *r = rule.route;
+	struct access_list *own = &rule.rules.of_route;
+	struct access_rule *all;
+	struct added_rules added;
 
-	if (access_keeps_router(own, router, in))
-		added_rules_put(&kept, own, router, ADDED_FOR_ROUTER, in);
-	for (size_t i = 0; i < kept.n; i++)
-		needs |= need_of(s, &kept.all[i].rule, false);
-	return needs;
-}
-
-/* Returns the next router of the host, or NULL. *at starts as the host, and *i as 0. */
-static const struct config_route *next_router(const struct config_listener *l, int *at, size_t *i)
-{
-	while (*at >= 0 && *i == l->hosts[*at].n_discovered) {
-		*at = l->hosts[*at].next;
-		*i = 0;
-	}
-	return *at >= 0 ? &l->routes[l->hosts[*at].routes[l->hosts[*at].n_routes - ++*i]] : NULL;
-}
-
-/* Adds the rules that a site of the host `own_host` keeps of every router whose requests it can take, if one of those
- * has all of its requests. */
-static struct host_rule with_routers(const struct survey *s, struct host_rule rule, int own_host)
-{
-	const struct config_listener *l = s->listener;
-	const struct match_input in = {.listener = l, .snapshot = current_snapshot(s)};
-	const struct config_route *own = rule.route, *widest = NULL, *r;
-	int at = hostmatch_find(l->match, s->host);
-	unsigned kept = ~0u;
-
-	if (!own->may_get_rules || rule.outcome != HOST_SERVES)
+	if (rule.outcome != HOST_SERVES || !(r->may_inherit || r->may_keep_routers))
 		return rule;
-	for (size_t i = 0; (r = next_router(l, &at, &i));)
-		if (covers(r, own) && (!widest || comes_first(r, widest)))
-			widest = r;
-	at = hostmatch_find(l->match, s->host);
-	for (size_t i = 0; widest && (r = next_router(l, &at, &i));) {
-		bool wins = at == own_host && own->priority <= 0 &&
-			    strlen(r->path) > strlen(own->path) &&
-			    !access_protects_route(l, r, NULL, NULL, &(struct protecting_route){0});
+	find_inherited(s, r, typical, &added);
+	all = arena_array(s->arena, own->n + added.n, sizeof(*all));
+	for (size_t i = 0; i < own->n; i++)
+		all[i] = own->rules[i];
+	own->rules = all;
+	for (const struct added_rule *a = added.all; a < added.all + added.n; a++) {
+		bool is_client_rule = !a->rule.group && a->rule.kind == ANNOUNCED_RULE_ALLOW;
 
-		if (!wins && !comes_first(widest, r) && may_overlap(r, own))
-			kept &= kept_needs(s, own, r, &in);
-	}
-	if (widest && kept != ~0u && kept & ~rule.needs) {
-		rule.needs |= kept;
-		rule.is_mixed = access_admits_few(access_of_route(own));
-		rule.rules.of_route = widest->rules;
+		if (a->reason != ADDED_FOR_ROUTE ||
+			!(a->from == typical || covers(a->from, typical) ||
+				(is_client_rule &&
+					!condition_tests(a->from->match, CONDITION_PATH) &&
+					!condition_tests(a->from->match, CONDITION_METHOD) &&
+					text_starts(typical->path, a->from->path))))
+			continue;
+		rule.needs |= is_client_rule ? NEEDS_ADDRESS : need_of(s, &a->rule, false);
+		all[own->n++] = a->rule;
 	}
 	return rule;
 }
 
+/* Adds a part for each protected route of a name whose requests own.route can take. */
+static void add_parts(struct survey *s, struct candidate *c, struct host_rule own, struct span name)
+{
+	const struct config_listener *l = s->listener;
+	int at = hostmatch_find(l->match, name);
+
+	for (size_t i = 0, n = 0; at >= 0 && i < l->hosts[at].n_routes && n <= EXCEPTIONS_MAX;
+		i++) {
+		const struct config_route *part = &l->routes[l->hosts[at].routes[i]];
+		struct host_rule rule;
+
+		if (!access_has_own_rule(part) || covers(part, own.route) ||
+			!covers(own.route, part))
+			continue;
+		n++;
+		rule = with_inherited(s, own, part);
+		if (is_same(&rule, &c->rule))
+			continue;
+		rule.route = part;
+		rule.next = c->parts;
+		c->parts = memcpy(arena_alloc(s->arena, sizeof(rule)), &rule, sizeof(rule));
+	}
+}
+
 static void add_candidate(struct survey *s, const struct config_host *h, size_t depth, size_t i)
 {
-	bool is_discovered = route_is_discovered(s->listener, h->routes[i]);
+	const struct config_route *r = &s->listener->routes[h->routes[i]];
+	struct candidate *c = s->all ? &s->all[s->n] : NULL;
+	struct host_rule own;
+	struct span name;
 
-	if (s->all) {
-		struct host_rule rule = route_rule(s, &s->listener->routes[h->routes[i]]);
-
-		s->all[s->n] = (struct candidate){
-			is_discovered ? rule : with_routers(s, rule, (int)(h - s->listener->hosts)),
-			depth, i, is_discovered};
-	}
 	s->n++;
+	if (!c)
+		return;
+	own = route_rule(s, r);
+	*c = (struct candidate){with_inherited(s, own, r), depth, i,
+		route_is_discovered(s->listener, h->routes[i]), NULL};
+	for (size_t at = 0; added_rules_next_name(r, s->host, &at, &name);)
+		add_parts(s, c, own, name);
+	if (r->may_inherit || r->may_keep_routers)
+		add_parts(s, c, own, s->host);
 }
 
 /* Skips the configured routes behind one that takes all requests. Without s->all, it only counts. */
@@ -323,8 +342,7 @@ static void collect(struct survey *s)
 
 		for (size_t i = 0; i < configured && l->routes[h->routes[i]].priority > floor;
 			i++) {
-			if (l->routes[h->routes[i]].star != STAR_LEFT_OUT)
-				add_candidate(s, h, depth, i);
+			add_candidate(s, h, depth, i);
 			if (takes_all(&l->routes[h->routes[i]]))
 				floor = l->routes[h->routes[i]].priority;
 		}
@@ -422,6 +440,7 @@ static void find_general(struct survey *s)
 			continue;
 		if (takes_all(s->all[i].rule.route)) {
 			s->general = s->all[i].rule;
+			s->general_parts = s->all[i].parts;
 			break;
 		}
 		s->all[kept++] = s->all[i];
@@ -449,12 +468,20 @@ static bool is_exception(const struct survey *s, const struct host_rule *rule)
 	return !is_same(rule, &s->general);
 }
 
-static bool is_hidden(const struct survey *s, size_t at)
+static bool is_hidden(const struct survey *s, size_t at, const struct config_route *r)
 {
 	for (size_t i = 0; i < at; i++)
-		if (covers(s->all[i].rule.route, s->all[at].rule.route))
+		if (covers(s->all[i].rule.route, r))
 			return true;
 	return false;
+}
+
+/* `at` is the position of the candidate that has the parts. */
+static void prepend_parts(struct survey *s, const struct host_rule *part, size_t at)
+{
+	for (; part; part = part->next)
+		if (is_exception(s, part) && !is_hidden(s, at, part->route))
+			prepend(s, *part);
 }
 
 static void merge_exceptions(struct survey *s)
@@ -478,13 +505,15 @@ static void survey_http(struct survey *s)
 	qsort(s->all, s->n, sizeof(*s->all), compare);
 	advance_stand_ins(s);
 	find_general(s);
+	prepend_parts(s, s->general_parts, s->n);
 	for (size_t i = s->n, count = 0; i-- > 0;) {
-		if (!is_exception(s, &s->all[i].rule))
-			continue;
-		if (++count > EXCEPTIONS_MAX)
+		bool differs = is_exception(s, &s->all[i].rule);
+
+		if ((differs || s->all[i].parts) && ++count > EXCEPTIONS_MAX)
 			return merge_exceptions(s);
-		if (!is_hidden(s, i))
+		if (differs && !is_hidden(s, i, s->all[i].rule.route))
 			prepend(s, s->all[i].rule);
+		prepend_parts(s, s->all[i].parts, i);
 	}
 }
 

@@ -110,8 +110,7 @@ static json_t *route_json(const struct config *c, const struct config_listener *
 	bool is_inline = config_route_has_backends(r) && !r->split && r->backend >= 0 &&
 			 c->backends[r->backend].has_default_name;
 
-	return json_pack(
-		"{s:s,s:s,s:b,s:o,s:o,s:s,s:o,s:i,s:o,s:o,s:o,s:s,s:o,s:o,s:o,s:b,s:o,s:b}",
+	return json_pack("{s:s,s:s,s:b,s:o,s:o,s:s,s:o,s:i,s:o,s:o,s:o,s:s,s:o,s:o,s:o,s:b,s:o}",
 		"listener", l->name, "mode", mode, "tls", l->tls != NULL, "hosts",
 		names_json(r->names, r->n_names, false), "path",
 		json_escaped(r->path ? r->path : ""), "path_type",
@@ -124,8 +123,7 @@ static json_t *route_json(const struct config *c, const struct config_listener *
 		is_discovered ? json_null() : json_integer(r->line), "nodes",
 		names_json(r->nodes, r->n_nodes, false), "display_hosts",
 		names_json(r->names, r->n_names, !is_discovered), "inline_backend", is_inline,
-		"display_path", json_escaped(routes_shown_path(r)), "left_out",
-		r->star == STAR_LEFT_OUT);
+		"display_path", json_escaped(routes_shown_path(r)));
 }
 
 /* A listener's rows are its routes, its default backend and its backend for clients without TLS. */

@@ -29,9 +29,11 @@ struct containers_route {
 	const char *when, *then;		  /* keys; see config/discovered/internal.h */
 	const char *acme;			  /* a key for `when` that selects nothing */
 	const struct containers_backend *backend; /* NULL unless it is a discovered one */
-	const char *why;	/* the quoted reason for closing the route; NULL if it is open */
-	bool protects;		/* its middleware has an access rule, or may have one */
-	int line;		/* in the text */
+	const char *why; /* the quoted reason for closing the route; NULL if it is open */
+	bool protects;	 /* its middleware has an access rule, or may have one */
+	const char *
+		keeps; /* the quoted hosts under which it keeps the rules of other routers, or NULL */
+	int line;      /* in the text */
 	const char *middleware; /* that part of `then` for an HTTP router, or NULL */
 	const char *
 		away; /* why it keeps only its middleware (config/discovered/discovery.h), or NULL */

@@ -98,6 +98,8 @@ static void write_routes(struct textbuf *e, struct containers *c)
 			r->when, r->acme, c->n_routes - i);
 		textbuf_fmt(e, "container = \"%s\"; %s", r->container->name,
 			r->protects ? "protects = true; " : "");
+		if (r->keeps)
+			textbuf_fmt(e, "keeps = %s; ", r->keeps);
 		if (r->why && !r->away && !awaited)
 			textbuf_fmt(e, "closed = %s; }", r->why);
 		else if (r->away || awaited ||

@@ -34,6 +34,7 @@ struct router {
 	const char *service; /* NULL if it is unknown or only refuses requests */
 	bool may_lack_rule;  /* it has the default rule, and an unknown label may be its own */
 	const char *why_unprotected; /* it lacks the access rules of a lost router */
+	const char *keeps;	     /* as in struct containers_route */
 };
 
 /* How much of the limits one container uses. */
@@ -576,6 +577,44 @@ static void close_unprotected(struct scan *r, struct routers *routers, const str
 			x->why_unprotected = r->last_note;
 }
 
+/* Labels cannot say `public`. Any condition beyond the host, and a priority, is how they write an exception. */
+static bool is_for_whole_hosts(const struct router *router)
+{
+	const struct traefik_rule *rule = &router->is.rule;
+
+	for (size_t i = 0; i < rule->n; i++)
+		if (!rule->places[i].host[0] || rule->places[i].path[0] || rule->places[i].exact)
+			return false;
+	return !rule->match && !router->is.has_priority && !router->is.is_tcp;
+}
+
+static bool has_host(const struct router *router, const char *host)
+{
+	for (size_t i = 0; i < router->is.rule.n; i++)
+		if (strcasecmp(router->is.rule.places[i].host, host) == 0)
+			return true;
+	return false;
+}
+
+/* Lists the hosts on which `open` could serve the requests of a router with access rules for the same service. */
+static void find_kept_hosts(struct scan *r, const struct routers *routers, struct router *open)
+{
+	const struct traefik_rule *rule = &open->is.rule;
+	struct traefik_list hosts = {0};
+
+	for (const struct router *x = routers->all; x < routers->all + routers->n; x++) {
+		if (x->summary.access_rules.n == 0 ||
+			(rule->n == 1 && x->is.priority > open->is.priority) ||
+			!is_way_around(open, x))
+			continue;
+		for (size_t i = 0; i < rule->n; i++)
+			if (has_host(x, rule->places[i].host) &&
+				!containers_list_has(hosts, rule->places[i].host))
+				traefik_append(r->arena, &hosts, rule->places[i].host);
+	}
+	open->keeps = hosts.n > 0 ? traefik_quote_list(r->arena, hosts) : NULL;
+}
+
 /* Tests whether the router may be there only to redirect the listener's requests. Middleware of the file
  * may be the redirect to a listener with TLS. */
 static bool may_redirect(const struct config_docker *d, const struct router *router,
@@ -647,6 +686,7 @@ static bool add_route(struct scan *r, const struct router *router, struct contai
 		!scan_reserve(
 			r, strlen(route.when) + strlen(route.acme) + strlen(route.container->name) +
 				   (retry ? strlen(retry) : 0) +
+				   (route.keeps ? strlen(route.keeps) + sizeof("keeps = ; ") : 0) +
 				   (route.nodes ? strlen(route.nodes) : 0) +
 				   (route.needs.n + route.middleware_needs.n > 0 ? AWAITS_TEXT_MAX
 										 : 0) +
@@ -695,6 +735,7 @@ static bool add_routes(struct scan *r, const struct routers *routers, const stru
 		.then = router->then,
 		.middleware = router->middleware,
 		.protects = protects(r, router),
+		.keeps = router->keeps,
 		.away = fit == FIT_NONE				? CONFIG_ROUTER_UNPUBLISHED
 			: container_is_ready(router->container) ? NULL
 								: CONFIG_CONTAINERS_AWAY,
@@ -769,6 +810,9 @@ void routers_read(struct scan *r)
 		read_away(r, &r->all[i], &routers);
 	for (size_t i = 0; i < routers.n; i++)
 		close_unprotected(r, &routers, &routers.all[i]);
+	for (size_t i = 0; i < routers.n; i++)
+		if (is_for_whole_hosts(&routers.all[i]))
+			find_kept_hosts(r, &routers, &routers.all[i]);
 	qsort(routers.all, routers.n, sizeof(*routers.all), by_priority);
 	for (size_t i = 0; i < r->out->settings.n_entrypoints; i++)
 		add_entrypoint(r, &routers, &r->out->settings.entrypoints[i]);

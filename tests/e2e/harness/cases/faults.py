@@ -399,7 +399,7 @@ FAULTS = [
           "auth"),
     Fault("script_is_challenged", "challenged", "challenge.exempt", dict(route="challenge = { requests = 0; };"),
           dict(route='challenge = { requests = 0; exempt = ["127.0.0.7"]; };'), "challenge"),
-    Fault("rewrite_to_a_protected_path", "rewrite_refused", "request that path through its own route",
+    Fault("rewrite_to_a_protected_path", "unauthorized", "give it a route with exact = true",
           dict(route='path = "/api"; rewrite = { strip_prefix = "/api"; };',
                routes=', { host = ["$host"]; path = "/admin"; backend = "$name"; ' + AUTH +
                       ' }, { host = ["$host"]; backend = "$name"; }',

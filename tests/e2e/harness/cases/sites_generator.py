@@ -1,5 +1,7 @@
 """Random guarded sites for DoorsLab, flat and nested, and requests for them."""
 
+import base64
+import copy
 import dataclasses
 import itertools
 import re
@@ -9,6 +11,9 @@ from harness.labs.access.doors_lab import paths
 A, B = "a.example.test", "b.example.test"
 PATHS = ["/admin", "/admin/logs", "/api", "/api/v1", "/.git"]
 GUARDS = ["PASSWORD", "VPN", 'middleware = "staff";', 'deny = "198.51.100.0/24";', "BLOCK"]
+ADMINS = 'auth = { users = "admins/users"; };'
+KINDS = {"PASSWORD": "login", 'middleware = "staff";': "login", ADMINS: "login", "VPN": "allow",
+         'allow = "198.51.100.0/24";': "allow", 'deny = "198.51.100.0/24";': "deny", "BLOCK": "block"}
 CONDITIONS = {
     "": lambda q: True,
     'header = { name = "X-Mode"; };': lambda q: "X-Mode" in q["headers"],
@@ -27,7 +32,7 @@ REQUESTS = [dict(host=host, target=path + end or "/", method=method, headers=hea
                 [{}, {"X-Mode": "1"}, {"X-Mode": "2"}]) if path or end != "s"]
 
 
-@dataclasses.dataclass
+@dataclasses.dataclass(eq=False)
 class Route:
     line: int
     hosts: list
@@ -60,7 +65,7 @@ class Route:
             self.has_host(request["host"]) or any(map(taken.has_host, self.hosts)))
 
 
-def generate(rng, stars=False):
+def generate(rng, stars=False, guards=()):
     """With `stars`, some paths end with /*, and may repeat a path without it. covers() ignores that."""
     routes, used = [], set()
 
@@ -73,7 +78,7 @@ def generate(rng, stars=False):
             return None
         used.update(keys)
         reach = rng.choice(['path = "{}";'] * 4 + ['path = "{}"; exact = true;', 'path_prefix = "{}";'])
-        guard = rng.choice(GUARDS[:-1] if is_whole else GUARDS) if rng.random() < 0.5 else ""
+        guard = rng.choice([*guards, *(GUARDS[:-1] if is_whole else GUARDS)]) if rng.random() < 0.5 else ""
         if has_star:
             path, reach = path + "/*", reach.replace("path_prefix", "path")
         routes.append(Route(len(routes) + 3, hosts, path, reach, condition, guard, not guard and rng.random() < 0.2,
@@ -86,6 +91,34 @@ def generate(rng, stars=False):
         for _ in range(rng.randint(0, 3) if site and is_whole else 0):
             add(site.hosts, False, site)
     return routes
+
+
+def add_route(rng, routes):
+    """Returns a copy with one more site or entry, which is not public, and that route. The file may be invalid."""
+    routes = copy.deepcopy(routes)
+    site = rng.choice([None] * 2 + [r for r in routes if not r.site and not r.path and not r.is_public])
+    condition = rng.choice([""] * 10 + list(CONDITIONS))
+    routes.append(Route(
+        len(routes) + 3, site.hosts if site else rng.choice([[A], [A], [A, B], ["*.example.test"], []]),
+        rng.choice(PATHS + [""] * 2), rng.choice(['path = "{}";'] * 4 + ['path_prefix = "{}";']), condition,
+        rng.choice([""] * 6 + list(KINDS)), False, rng.choice([0] * 3 + [1, 2, -1]), site,
+        rng.choice(["", 'backend = "api";'])))
+    return routes, routes[-1]
+
+
+def visitor(rng, request):
+    """Clients have many addresses, because each may try only 20 wrong passwords."""
+    user = rng.choice(["", "bob", "ann"])
+    login = {"Authorization": "Basic " + base64.b64encode(f"{user}:secret".encode()).decode()} if user else {}
+    return {"client": f"{rng.choice(['198.51.100', '100.64.0'])}.{rng.randrange(1, 255)}",
+            "headers": request["headers"] | login}
+
+
+def refuses(guard, request):
+    if KINDS.get(guard) == "login":
+        user = base64.b64decode(request["headers"].get("Authorization", "")[6:]).decode().partition(":")[0]
+        return user != ("ann" if guard == ADMINS else "bob")
+    return bool(guard) and (guard == "BLOCK" or request["client"].startswith("100.") == guard.startswith("allow"))
 
 
 def sites_of(routes):

@@ -70,9 +70,19 @@ Test(removed_rules, dropped_guards_are_named_wherever_they_were)
 	expect(WEB(A(AUTH)), SNI(""), "a.test loses authentication;");
 }
 
+Test(removed_rules, inherited_rules_count)
+{
+	const char *inheriting = WEB(A(AUTH) A("path = \"/api\";"));
+
+	expect(WEB(A(AUTH)), inheriting, "");
+	expect(WEB(A(AUTH)), WEB(A(AUTH) ANY(82, "path = \"/x\"; priority = 5;")), "");
+	expect(inheriting, WEB(A(AUTH) A("path = \"/api\"; public = true;")),
+		"a.test/api loses authentication;");
+}
+
 Test(removed_rules, routes_that_open_a_part_of_a_guarded_host_are_named)
 {
-	expect(WEB(A(AUTH)), WEB(A(AUTH) A("path = \"/api\";")),
+	expect(WEB(A(AUTH)), WEB(A(AUTH) A("path = \"/api\"; public = true;")),
 		"a.test/api loses authentication;");
 	expect(WEB(A("") A("path = \"/admin\";" AUTH)), WEB(A("")),
 		"a.test/admin loses authentication;");
@@ -83,9 +93,9 @@ Test(removed_rules, routes_that_open_a_part_of_a_guarded_host_are_named)
 	expect(WEB(AT("*.test", "") AT("*.test", "path = \"/admin\";" AUTH)),
 		WEB(AT("*.test", "") AT("*.test", "path = \"/admin\";" AUTH) A("")),
 		"a.test/admin loses authentication;");
-	expect(WEB(A(AUTH)), WEB(A(AUTH) ANY(82, "path = \"/x\"; priority = 5;")),
+	expect(WEB(A(AUTH)), WEB(A(AUTH) ANY(82, "path = \"/x\"; priority = 5; public = true;")),
 		"a.test/x loses authentication;");
-	expect(WEB(A(AUTH)), WEB(A(AUTH) A("match = { method = \"GET\"; };")),
+	expect(WEB(A(AUTH)), WEB(A(AUTH) A("match = { method = \"GET\"; }; public = true;")),
 		"a.test loses authentication;");
 	expect(WEB(A(AUTH)), ALL(ON(8080, "", A(AUTH)) ON(8081, "", A(""))),
 		"a.test loses authentication;");

@@ -2,6 +2,7 @@
 #ifndef WORDING_CHECK_OUTPUT_H
 #define WORDING_CHECK_OUTPUT_H
 
+#define CHECK_OUTPUT_INHERITS "inherits"
 #define CHECK_OUTPUT_REWRITTEN "is rewritten to a path with"
 
 #endif

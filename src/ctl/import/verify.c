@@ -22,8 +22,24 @@ static int run_check(struct import *im, FILE *conf, FILE *messages)
 	return checker_run("-c", INPUT, (int[]){fileno(conf), -1, fileno(messages)});
 }
 
-/* Returns the number of errors. Also reports the rewritten requests that meet an access rule, which the original would
- * serve without it. A line is "aegislb: FILE:LINE: KEY: MESSAGE". */
+/* Reports a request that meets the rule of another route, which the original would serve without it. `text` is
+ * "REQUEST WORDS the RULE at line N; ADVICE". The line number is left out, because the comments about the differences
+ * will shift the output. */
+static void report_note(struct import *im, const char *text)
+{
+	const char *rewritten = strstr(text, " " CHECK_OUTPUT_REWRITTEN " "),
+		   *inherits = strstr(text, " " CHECK_OUTPUT_INHERITS " ");
+
+	if (rewritten || inherits)
+		import_report(im, IMPORT_DIFFERS, result,
+			"%.*s %s; `aegislb -c` shows the lines of both routes and the fix",
+			(int)((rewritten ? rewritten : inherits) - text), text,
+			rewritten ? "is rewritten to a path that another route protects, and must "
+				    "pass that route's access rules"
+				  : "must also pass the access rules of another route");
+}
+
+/* Returns the number of errors. A line is "aegislb: FILE:LINE: KEY: MESSAGE". */
 static size_t report_errors(struct import *im, FILE *messages)
 {
 	char *line = NULL;
@@ -31,19 +47,15 @@ static size_t report_errors(struct import *im, FILE *messages)
 
 	rewind(messages);
 	while (getline(&line, &size, messages) > 0) {
-		char *text = strstr(line, INPUT), *relative, *rewritten;
+		char *text = strstr(line, INPUT), *relative;
 
 		line[strcspn(line, "\n")] = '\0';
-		/* The line numbers are left out, because the comments about the differences will shift the output. */
-		if (text && (rewritten = strstr(text, " " CHECK_OUTPUT_REWRITTEN)))
-			import_report(im, IMPORT_DIFFERS, result,
-				"%.*s is rewritten to a path that another route protects, and must "
-				"pass that "
-				"route's access rules; `aegislb -c` shows the lines of both routes",
-				(int)(rewritten - strchr(text, ' ') - 1), strchr(text, ' ') + 1);
-		if (strstr(line, ": warning: ") || strstr(line, ": note: ") || !text ||
-			!(text = strchr(text, ' ')))
+		if (strstr(line, ": warning: ") || !text || !(text = strchr(text, ' ')))
 			continue;
+		if (text_starts(line, "aegislb: note: ")) {
+			report_note(im, text + 1);
+			continue;
+		}
 		n++;
 		relative = strstr(text, " /dev/"); /* the folder of INPUT */
 		if (relative)

@@ -11,7 +11,8 @@ from harness import actors
 from harness.cases.haproxy_generator import DEFAULTS, WEBSOCKET, Request
 from harness.lab import BALANCER, Network, Process, wait_until
 from harness.labs import h3_lab
-from harness.labs.haproxy_comparison import both_running, import_text, observe_both, start_nameservers, surroundings
+from harness.labs.haproxy_comparison import (both_running, import_text, observe, observe_both, start_nameservers,
+                                             surroundings)
 from harness.labs.haproxy_lab import CLIENT, HAPROXY, Balancer
 
 pytestmark = [pytest.mark.skipif(not shutil.which("haproxy"), reason="haproxy is not installed"),
@@ -155,10 +156,26 @@ def test_a_comma_between_quotes_admits_no_refused_client(site: actors.Site, cond
             assert [outcome(seen) for seen in observe_both(site, with_headers({"X-Role": value}))] == [expected] * 2
 
 
+LOGIN = "http-request auth unless { http_auth(u) }\nuserlist u\nuser ann insecure-password secret"
+
+
+def test_an_exception_to_a_login_stays_open(site: actors.Site) -> None:
+    with both_running(site, imported(site, f"{WEB}http-request allow if {{ path_end .css }}\n{LOGIN}", None)):
+        for target, expected in [("/a.css", "b"), ("/a", 401)]:
+            assert [outcome(seen) for seen in observe_both(site, Request(8080, target=target))] == [expected] * 2
+
+
+def test_metrics_before_a_login_are_open_only_to_private_addresses(site: actors.Site) -> None:
+    rules = f"http-request use-service prometheus-exporter if {{ path /metrics }}\n{LOGIN}"
+    with both_running(site, imported(site, PROXIED + rules, None)):
+        for client, expected in [("10.1.2.3", 200), ("192.0.2.7", 403)]:
+            assert outcome(observe(site, BALANCER, Request(8080, target="/metrics", proxy=(client, 80)))) == expected
+
+
 def test_a_guarded_rewrite_is_reported_without_a_shifted_line_number(site: actors.Site) -> None:
     rules = "http-request deny if { path_beg /admin } !{ src 192.0.2.7 }\nhttp-request replace-path /api(/.*) \\1"
     result = import_text(site, PRELUDE + WEB + rules)
-    assert "differs: listeners[0].routes[1]: rewrites the path" in result.stderr
+    assert "is rewritten to a path that another route protects" in result.stderr and result.returncode == 1
     assert "at line" not in result.stderr + result.stdout
 
 

@@ -311,7 +311,7 @@ DIFFERENCES = {
                                                SECOND + "compress": "true"},
     "needs forwardedHeaders.trustedIPs": ONE | DEPTH | {POINT + "forwardedHeaders.insecure": True},
     "would also apply": TWO | DEPTH | PROXIES | {SECOND + "rateLimit.average": 1},
-    "rewrites the path": ONE | {
+    "/api/admin is rewritten to a path that another route protects": ONE | {
         FIRST + "stripPrefix.prefixes": "/api", SECOND + "ipAllowList.sourceRange": "10.0.0.0/8",
         "http.routers.admin": {"rule": "Host(`a`) && PathPrefix(`/admin`)", "service": "s", "middlewares": ["second"]}},
     "a POST is never": ONE | {FIRST + "retry": {"attempts": 2, "status": ["503"], "retryNonIdempotentMethod": True}},
@@ -331,6 +331,21 @@ def test_a_change_in_traffic_gives_exit_status_1(tmp_path, message):
     result = run_import(tmp_path, {"all.yml": json.dumps(READS_ALL | site_with(DIFFERENCES[message]))})
     assert result.returncode == 1 and re.search(f"differs: .*{message}", result.stderr), result.stderr
     write_conf(tmp_path, result.stdout)
+
+
+def test_routes_that_traefik_leaves_open_inherit_nothing(servers, tmp_path):  # noqa: F811
+    ports = free_ports("http")
+    routers = {"site": ("Host(`a`)", ["first"]), "api": ("Host(`a`) && PathPrefix(`/api`)", []),
+               "names": ("Host(`b`) || Host(`c`)", []), "admin": ("Host(`b`) && PathPrefix(`/admin`)", ["first"])}
+    site = site_with({POINT + "address": f"127.0.0.1:{ports['http']}", FIRST + "ipAllowList.sourceRange": "10.0.0.0/8",
+                      SERVICE + "servers": [{"url": f"http://127.0.0.1:{servers.add('a')}"}]})
+    site["http"]["routers"] = {name: {"rule": rule, "service": "s", "middlewares": used}
+                               for name, (rule, used) in routers.items()}
+    result = run_import(tmp_path, {"all.yml": json.dumps(READS_ALL | site)})
+    assert result.returncode == 0 and result.stderr.count("has public = true") == 2, result.stderr
+    expected = {"a/": 403, "a/api": 200, "b/": 200, "b/admin": 403, "b/Admin": 403, "c/admin": 200}
+    with serving(tmp_path, result.stdout):
+        assert {url: fetch(ports, url)["status"] for url in expected} == expected
 
 
 def test_an_https_server_is_no_difference(tmp_path):

@@ -2,6 +2,7 @@
 
 #include "ctl/import/haproxy/internal.h"
 #include "ctl/import/ports.h"
+#include "ctl/import/public_routes.h"
 
 enum { STATUS_PORT = 18081 };
 
@@ -147,5 +148,6 @@ void import_haproxy(struct import *im, const struct import_file *files, size_t n
 		import_report(im, IMPORT_ERROR, (struct import_place){files[0].name, 0},
 			"the configuration is too large or has too many combinations of rules; "
 			"import its frontends separately");
+	public_routes_mark(im);
 	ports_bind_status(im->conf, STATUS_PORT);
 }

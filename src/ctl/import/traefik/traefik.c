@@ -1,6 +1,7 @@
 #include "ctl/import/traefik/traefik.h"
 
 #include "ctl/import/ports.h"
+#include "ctl/import/public_routes.h"
 #include "ctl/import/traefik/document.h"
 #include "ctl/import/traefik/internal.h"
 
@@ -64,6 +65,7 @@ void import_traefik(struct import *im, const struct import_file *files, size_t n
 	if (conf_find(t.docker, "entrypoint"))
 		conf_copy(conf_group(im->conf, "discovery"), "docker", t.docker);
 	commands_write(&t);
+	public_routes_mark(im);
 	ports_bind_status(im->conf, STATUS_PORT);
 	conf_keep(conf_list(im->conf, "backends"));
 	section_report_rest(im, "", t.root);

@@ -314,6 +314,10 @@ DIFFERENCES = {
     "/api/admin is rewritten to a path that another route protects": ONE | {
         FIRST + "stripPrefix.prefixes": "/api", SECOND + "ipAllowList.sourceRange": "10.0.0.0/8",
         "http.routers.admin": {"rule": "Host(`a`) && PathPrefix(`/admin`)", "service": "s", "middlewares": ["second"]}},
+    "is rewritten to a path": ONE | {  # on a public route
+        ROUTER + "rule": "Host(`a`) && PathPrefix(`/api`)", FIRST + "stripPrefix.prefixes": "/api",
+        SECOND + "ipAllowList.sourceRange": "10.0.0.0/8",
+        "http.routers.site": {"rule": "Host(`a`)", "service": "s", "middlewares": ["second"]}},
     "a POST is never": ONE | {FIRST + "retry": {"attempts": 2, "status": ["503"], "retryNonIdempotentMethod": True}},
     "retry.status applies only": {FIRST + "retry": {"attempts": 2, "status": ["503"]},
                                   POINT + "http.middlewares": "first@file"},

@@ -86,6 +86,7 @@ static void search(void *arg)
 		s->servers = c->listeners[0].access->servers;
 	search_file(s);
 	is_cut_short = !audit_spend(s, 0);
+	audit_note_rewrites(s);
 
 	/* Containers change without an edit, so they must neither cause nor hide an error in the file. */
 	s->sample->sees_containers = true;

@@ -20,6 +20,7 @@ struct pair {
 	const char *host; /* a pattern that both have; NULL: any name */
 	struct addr client;
 	bool is_doubtful; /* the listener of `open` keeps out IPv4 clients */
+	bool only_notes;
 };
 
 /* A site can have thousands of names, so they are indexed. A wildcard is listed without its star. */
@@ -188,36 +189,49 @@ static void find_added(struct audit *s, struct route_ref w, struct added_rules *
 	rewritten_predict(s->scratch, &own, (int)(w.route - own.routes), &in, ret);
 }
 
-/* Tests whether the sample gets the evaded rule from another route, or a block. If it gets an allow list, this makes
- * the sample come from a client in that list. */
+static bool stands_for(const struct pair *p, const struct added_rule *a, int evaded)
+{
+	return !a->rule.group ||
+	       (a->rule.kind == evaded &&
+		       (a->from == p->restricted.route ||
+			       audit_includes(p->restricted, &a->rule) == ACCESS_YES));
+}
+
+/* Tests whether the sample gets the evaded rule from another route, or a block. If it gets address lists, this makes
+ * the sample come from a client that passes them, if there is one. */
 static bool gets_rule_anyway(const struct pair *p, int evaded)
 {
+	struct access_rule rules[ADDED_RULES_MAX];
+	struct access_set lists = {.of_route = {0, rules, NULL}};
 	struct audit_sample *v = p->audit->sample;
+	struct clients clients = {{v->client}, 1};
 	struct added_rules added;
-	struct clients clients = {0};
 	size_t n;
 
 	find_added(p->audit, p->open, &added);
 	for (const struct added_rule *a = added.all; a < added.all + added.n; a++) {
 		const struct addr_prefix *networks = access_rule_networks(&a->rule, &n);
 
-		if (a->rule.rule_class != ACCESS_LIMIT &&
-			(!a->rule.group ||
-				(a->from == p->restricted.route &&
-					evaded != ANNOUNCED_RULE_REFUSAL) ||
-				(a->rule.kind == evaded &&
-					audit_includes(p->restricted, &a->rule) == ACCESS_YES))) {
+		if (stands_for(p, a, evaded)) {
 			if (a->reason != ADDED_FOR_SPELLING && !audit_is_router(p->open))
 				audit_add_note(p->audit, p->open, a);
 			return true;
 		}
+		rules[lists.of_route.n++] = a->rule;
 		audit_clients_of_networks(
 			&clients, networks, a->rule.kind == ANNOUNCED_RULE_ALLOW ? n : 0);
 	}
-	if (clients.n > 0 && !p->open.route->match && !p->restricted.route->match &&
-		audit_evaded(p->restricted, p->open, &clients.all[0]) == evaded)
-		v->client = clients.all[0];
-	return added.has_failed;
+	if (added.has_failed || clients.n == 1 || p->open.route->match ||
+		p->restricted.route->match)
+		return added.has_failed;
+	audit_clients_of_lists(&clients, p->open, ANNOUNCED_RULE_ALLOW, CLIENTS_MAX);
+	for (const struct addr *c = clients.all; c < clients.all + clients.n; c++) {
+		if (!audit_passes(lists, c) || audit_evaded(p->restricted, p->open, c) != evaded)
+			continue;
+		v->client = *c;
+		return false;
+	}
+	return clients.n < CLIENTS_MAX;
 }
 
 /* Tests whether inheritance decides between the two routes of the file, so that the result is as intended. */
@@ -243,7 +257,7 @@ static bool gets_through(const struct pair *p, enum detour detour)
 {
 	int evaded = audit_evaded(p->restricted, p->open, &p->audit->sample->client);
 
-	if (evaded == ACCESS_NOTHING || gets_rule_anyway(p, evaded))
+	if (evaded == ACCESS_NOTHING || gets_rule_anyway(p, evaded) || p->only_notes)
 		return false;
 	if (p->audit->sample->sees_containers
 			? audit_labels_intend(p->audit, p->restricted, p->open, p->host)
@@ -437,4 +451,13 @@ void audit_try_pair(
 		!try_detours(&p))
 		return;
 	audit_mark_reported(s, restricted, open);
+}
+
+void audit_note_rewrite(
+	struct audit *s, struct route_ref restricted, struct route_ref open, const char *host)
+{
+	struct pair p = {s, restricted, open, host, .only_notes = true};
+
+	if (audit_find_evader(restricted, open, &p.client))
+		try_rewrites(&p);
 }

@@ -19,11 +19,11 @@ static struct addr_prefix network_of(const struct addr *client)
 	return (struct addr_prefix){*client, client->family == AF_INET ? 32 : 128};
 }
 
-bool audit_admits(struct route_ref w, const struct addr *client)
+bool audit_passes(struct access_set rules, const struct addr *client)
 {
 	struct addr_prefix network = network_of(client);
 
-	return access_admits(audit_rules(w), &network) == ACCESS_YES;
+	return access_admits(rules, &network) == ACCESS_YES;
 }
 
 enum access_answer audit_listener_is_closed(const struct config_listener *l, const char *host)

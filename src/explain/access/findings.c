@@ -106,7 +106,8 @@ void audit_add_note(struct audit *s, struct route_ref open, const struct added_r
 		NULL,
 		arena_printf(s->scratch, "%s %s the %s %s; %s",
 			sample_describe(s->sample, open.listener, s->scratch),
-			kept->reason == ADDED_FOR_REWRITE ? CHECK_OUTPUT_REWRITTEN : "inherits",
+			kept->reason == ADDED_FOR_REWRITE ? CHECK_OUTPUT_REWRITTEN
+							  : CHECK_OUTPUT_INHERITS,
 			audit_rule_name(kept->rule.kind),
 			audit_is_router((struct route_ref){open.listener, from})
 				? arena_printf(s->scratch, "in the labels of container %s",

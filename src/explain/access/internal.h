@@ -93,7 +93,12 @@ static inline bool audit_stops_strangers(struct route_ref w)
 }
 
 bool audit_is_restricted(struct route_ref w);
-bool audit_admits(struct route_ref w, const struct addr *client);
+bool audit_passes(struct access_set rules, const struct addr *client);
+
+static inline bool audit_admits(struct route_ref w, const struct addr *client)
+{
+	return audit_passes(audit_rules(w), client);
+}
 
 /* Tests whether the route has the same login as `rule`, or an equal list. */
 enum access_answer audit_includes(struct route_ref w, const struct access_rule *rule);
@@ -156,7 +161,14 @@ const struct reach *audit_reach_of(struct route_ref w);
 void audit_try_pair(
 	struct audit *s, struct route_ref restricted, struct route_ref open, const char *host);
 
+/* Only notes if `open` rewrites a request to a path of `restricted`. */
+void audit_note_rewrite(
+	struct audit *s, struct route_ref restricted, struct route_ref open, const char *host);
+
 /* --- pairs.c --- */
+
+/* Notes the rewrites that the search for bypasses skips: those to a block, and those of public routes. */
+void audit_note_rewrites(struct audit *s);
 
 /* Lists the routes that take requests which the rule of another is meant for, or that serve its files. */
 void audit_find_bypasses(struct audit *s);

@@ -4,6 +4,8 @@
 #include <ctype.h>
 #include <stdio.h>
 
+enum { NOTED_PAIRS_MAX = 500 };
+
 struct listed {
 	const struct listed *next;
 	const struct config_route *route;
@@ -155,4 +157,25 @@ void audit_find_bypasses(struct audit *s)
 		find_bypasses(s, w);
 	for (struct route_ref w = {0}; has_restricted && audit_next(s->config, &w);)
 		audit_check_folders(s, w);
+}
+
+void audit_note_rewrites(struct audit *s)
+{
+	size_t n_pairs = 0;
+
+	for (struct route_ref w = {0}; n_pairs < NOTED_PAIRS_MAX && audit_next(s->config, &w);) {
+		const char *host = w.route->n_names > 0 ? w.route->names[0] : NULL;
+		const struct config_host *h =
+			&w.listener->hosts[audit_first_host(w.listener, host)];
+		bool is_public = w.route->is_public || config_route_site(w.route)->is_public;
+
+		for (size_t i = 0; audit_reach_of(w) && i < h->n_routes - h->n_discovered; i++) {
+			struct route_ref other = {w.listener, &w.listener->routes[h->routes[i]]};
+
+			if ((access_is_block(other.route) ||
+				    (is_public && access_has_rule(other.route->rules))) &&
+				n_pairs++ < NOTED_PAIRS_MAX)
+				audit_note_rewrite(s, other, w, host);
+		}
+	}
 }

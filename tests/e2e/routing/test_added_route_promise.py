@@ -21,7 +21,7 @@ TOP = 'backends = ({ name = "app"; APP }, { name = "api"; API }); middleware = (
 def observe(lab, routes, requests):
     """Returns the responses, or None if the file is refused."""
     lab.daemon.write(lab.text(*(site.removesuffix(paths()) for site in sites_of(routes)), top=TOP))
-    if "refused" in lab.daemon.ask("reload"):
+    if lab.daemon.ask("reload").strip():
         return None
     return [lab.visit(**request) for request in requests]
 

@@ -1,6 +1,5 @@
 """On one host, a route keeps the logins and address lists of the routes whose requests it takes."""
 
-import json
 from base64 import b64encode
 
 import pytest
@@ -170,7 +169,7 @@ def test_the_reports_name_the_rule_and_the_line_that_drops_it(lab):
     wait_until(lambda: "inherits the access rule at line 4" in lab.daemon.ask("show failures"), 10, "the advice")
     assert "add public = true; to the route" in lab.daemon.ask("show failures")
     assert "#   except /admin/api: login\n" in lab.daemon.ask("show routes")
-    assert json.loads(lab.daemon.ask("show problems json"))["problems"] == []
+    assert "faults: 0" in lab.daemon.ask("diagnose --check")
     lab.load(ADMIN, "SITE API priority = 5;", 'SITE API path = "/admin/logo"; priority = 6; PUBLIC')
     assert ": everyone\n#   except /admin/logo: everyone\n#   except /admin: login\n" in lab.daemon.ask("show routes")
 

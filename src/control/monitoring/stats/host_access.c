@@ -259,12 +259,14 @@ static struct host_rule with_inherited(
 {
 	const struct config_route *r = rule.route;
 	struct access_list *own = &rule.rules.of_route;
+	struct config_route as_written = *typical;
 	struct access_rule *all;
 	struct added_rules added;
 
 	if (rule.outcome != HOST_SERVES || !(r->may_inherit || r->may_keep_routers))
 		return rule;
 	find_inherited(s, r, typical, &added);
+	as_written.any_case = false; /* an inherited rule covers the other letter cases too */
 	all = arena_array(s->arena, own->n + added.n, sizeof(*all));
 	for (size_t i = 0; i < own->n; i++)
 		all[i] = own->rules[i];
@@ -273,7 +275,7 @@ static struct host_rule with_inherited(
 		bool is_client_rule = !a->rule.group && a->rule.kind == ANNOUNCED_RULE_ALLOW;
 
 		if (a->reason != ADDED_FOR_ROUTE ||
-			!(a->from == typical || covers(a->from, typical) ||
+			!(a->from == typical || covers(a->from, &as_written) ||
 				(is_client_rule &&
 					!condition_tests(a->from->match, CONDITION_PATH) &&
 					!condition_tests(a->from->match, CONDITION_METHOD) &&

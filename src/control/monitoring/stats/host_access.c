@@ -8,6 +8,7 @@
 #include "control/routing/announcements/absent_routes.h"
 #include "runtime/access/added.h"
 #include "runtime/access/protected_routes.h"
+#include "runtime/access/routers.h"
 #include "runtime/forwarding/choice.h"
 #include "runtime/local_hosts.h"
 #include "runtime/route.h"
@@ -191,15 +192,26 @@ static bool takes_all(const struct config_route *r)
 	return !r->match && !r->exact && !r->path[0];
 }
 
-/* Tests whether `a` certainly matches every request that `b` matches. */
-static bool covers(const struct config_route *a, const struct config_route *b)
+static bool covers_path(const struct config_route *a, const struct config_route *b)
 {
-	if (takes_all(a))
+	if (!a->exact && !a->path[0])
 		return true;
-	if (a->match || (a->exact && !b->exact) || (b->any_case && !a->any_case) ||
+	if ((a->exact && !b->exact) ||
 		(b->all_endings && !a->all_endings && strlen(a->path) == strlen(b->path)))
 		return false;
 	return route_has_path(a, span_str(b->path[0] ? b->path : "/"));
+}
+
+/* Tests whether `a` certainly matches every request that `b` matches. */
+static bool covers(const struct config_route *a, const struct config_route *b)
+{
+	return takes_all(a) || (!a->match && (a->any_case || !b->any_case) && covers_path(a, b));
+}
+
+/* The same for an access rule of `a`, which also covers the other letter cases. */
+static bool rule_covers(const struct config_route *a, const struct config_route *b)
+{
+	return covers_path(a, b) && (!a->match || text_eq(a->match_text, b->match_text));
 }
 
 static bool may_overlap(const struct config_route *a, const struct config_route *b)
@@ -253,20 +265,48 @@ static void find_inherited(const struct survey *s, const struct config_route *r,
 	added_rules_find(ret, r, &in);
 }
 
+/* Tests whether the labels give some requests of a site to another router, whose rules the site then keeps instead. */
+static bool has_rival(
+	const struct survey *s, const struct config_route *typical, const struct added_rule *a)
+{
+	const struct config_listener *l = s->listener;
+	const struct match_input in = {.listener = l, .snapshot = current_snapshot(s)};
+
+	for (int at = hostmatch_find(l->match, a->host); at >= 0; at = l->hosts[at].next)
+		for (size_t i = l->hosts[at].n_routes - l->hosts[at].n_discovered;
+			i < l->hosts[at].n_routes; i++) {
+			const struct config_route *r = &l->routes[l->hosts[at].routes[i]];
+			bool wins = r->n_names > 0 && route_has_exact_host(a->heir, r->names[0]) &&
+				    a->heir->priority <= 0 &&
+				    strlen(r->path) > strlen(a->heir->path) &&
+				    !access_protects_route(
+					    l, r, NULL, NULL, &(struct protecting_route){0});
+
+			if (r == a->from || r == a->heir || r->may_inherit || wins ||
+				!may_overlap(r, typical) ||
+				(a->rule.group && r->priority < a->from->priority &&
+					!config_route_lacks_container(a->from)))
+				continue;
+			if (!access_keeps_router(a->heir, r, &in) ||
+				access_restricts(access_of_route(r), a->rule.rule_class) !=
+					ACCESS_YES)
+				return true;
+		}
+	return false;
+}
+
 /* Adds the inherited rules that all requests of `typical` meet on the rule's route. */
 static struct host_rule with_inherited(
 	const struct survey *s, struct host_rule rule, const struct config_route *typical)
 {
 	const struct config_route *r = rule.route;
 	struct access_list *own = &rule.rules.of_route;
-	struct config_route as_written = *typical;
 	struct access_rule *all;
 	struct added_rules added;
 
 	if (rule.outcome != HOST_SERVES || !(r->may_inherit || r->may_keep_routers))
 		return rule;
 	find_inherited(s, r, typical, &added);
-	as_written.any_case = false; /* an inherited rule covers the other letter cases too */
 	all = arena_array(s->arena, own->n + added.n, sizeof(*all));
 	for (size_t i = 0; i < own->n; i++)
 		all[i] = own->rules[i];
@@ -275,11 +315,15 @@ static struct host_rule with_inherited(
 		bool is_client_rule = !a->rule.group && a->rule.kind == ANNOUNCED_RULE_ALLOW;
 
 		if (a->reason != ADDED_FOR_ROUTE ||
-			!(a->from == typical || covers(a->from, &as_written) ||
-				(is_client_rule &&
-					!condition_tests(a->from->match, CONDITION_PATH) &&
-					!condition_tests(a->from->match, CONDITION_METHOD) &&
-					text_starts(typical->path, a->from->path))))
+			!(is_client_rule
+					? covers_path(a->from, typical) &&
+						  !condition_tests(
+							  a->from->match, CONDITION_PATH) &&
+						  !condition_tests(a->from->match, CONDITION_METHOD)
+					: rule_covers(a->from, typical)))
+			continue;
+		if (route_is_discovered(s->listener, (int)(a->from - s->listener->routes)) &&
+			has_rival(s, typical, a))
 			continue;
 		rule.needs |= is_client_rule ? NEEDS_ADDRESS : need_of(s, &a->rule, false);
 		all[own->n++] = a->rule;
@@ -287,25 +331,37 @@ static struct host_rule with_inherited(
 	return rule;
 }
 
-/* Adds a part for each protected route of a name whose requests own.route can take. */
-static void add_parts(struct survey *s, struct candidate *c, struct host_rule own, struct span name)
+/* Describes the requests that both routes match. Returns false if there are none, or if they have two conditions. */
+static bool intersect(
+	const struct config_route *a, const struct config_route *b, struct config_route *ret)
 {
-	const struct config_listener *l = s->listener;
-	int at = hostmatch_find(l->match, name);
+	const struct config_route *conditional = a->match ? a : b;
 
-	for (size_t i = 0, n = 0; at >= 0 && i < l->hosts[at].n_routes && n <= EXCEPTIONS_MAX;
-		i++) {
-		const struct config_route *part = &l->routes[l->hosts[at].routes[i]];
+	*ret = covers_path(a, b) ? *b : *a;
+	ret->match = conditional->match;
+	ret->match_text = conditional->match_text;
+	return (covers_path(a, b) || covers_path(b, a)) &&
+	       (!a->match || !b->match || text_eq(a->match_text, b->match_text));
+}
+
+/* Adds a part for each protected route of a host whose requests own.route can take. */
+static void add_parts(struct survey *s, struct candidate *c, struct host_rule own, int host)
+{
+	const struct config_host *h = &s->listener->hosts[host];
+
+	for (size_t i = 0, n = 0; i < h->n_routes && n <= EXCEPTIONS_MAX; i++) {
+		const struct config_route *part = &s->listener->routes[h->routes[i]];
+		struct config_route both;
 		struct host_rule rule;
 
-		if (!access_has_own_rule(part) || covers(part, own.route) ||
-			!covers(own.route, part))
+		if (!access_has_own_rule(part) || rule_covers(part, own.route) ||
+			!intersect(own.route, part, &both))
 			continue;
 		n++;
-		rule = with_inherited(s, own, part);
+		rule = with_inherited(s, own, &both);
 		if (is_same(&rule, &c->rule))
 			continue;
-		rule.route = part;
+		rule.route = memcpy(arena_alloc(s->arena, sizeof(both)), &both, sizeof(both));
 		rule.next = c->parts;
 		c->parts = memcpy(arena_alloc(s->arena, sizeof(rule)), &rule, sizeof(rule));
 	}
@@ -325,9 +381,12 @@ static void add_candidate(struct survey *s, const struct config_host *h, size_t 
 	*c = (struct candidate){with_inherited(s, own, r), depth, i,
 		route_is_discovered(s->listener, h->routes[i]), NULL};
 	for (size_t at = 0; added_rules_next_name(r, s->host, &at, &name);)
-		add_parts(s, c, own, name);
-	if (r->may_inherit || r->may_keep_routers)
-		add_parts(s, c, own, s->host);
+		if (hostmatch_find(s->listener->match, name) >= 0)
+			add_parts(s, c, own, hostmatch_find(s->listener->match, name));
+	for (int at = hostmatch_find(s->listener->match, s->host);
+		at >= 0 && (r->may_inherit || r->may_keep_routers);
+		at = s->listener->hosts[at].next)
+		add_parts(s, c, own, at);
 }
 
 /* Skips the configured routes behind one that takes all requests. Without s->all, it only counts. */

@@ -20,8 +20,8 @@
 /* `weaker` has a letter for each place that finds `have` to lack something of `want`:
  *   m  forwarding to a member, which needs equal settings, because it compares digests
  *   i  an ambiguous path, which needs the same instance, because two limits count separately
- *   a  the audit, which looks for a client that gets in, and so ignores limits
- *   o  a site that overrides a router, which may be stricter, and without a rule keeps the router's
+ *   a  the audit, which notes a rule that must be inherited to keep a client out, and so ignores limits
+ *   o  a site that overrides a router, which may be stricter, and keeps the other kinds of rule
  *   r  removed rules, where other settings are no loss, or each new user would raise a question
  *   s  `show routes`, which lists any other login or allow list, but no deny lists or limits */
 static const struct pair {
@@ -34,7 +34,7 @@ static const struct pair {
 	{ANN, AUTH("ann", "realm = \"Staff\";"), "i"},
 	{ANN, SSO("a", ""), "miaos"},
 	{ANN, LAN, "miaors"},
-	{ANN, ANN LAN, "is"},
+	{ANN, ANN LAN, "i"},
 	{SSO("a", ""), SSO("a", ""), "i"},
 	{SSO("a", ""), SSO("b", ""), "miaos"},
 	{SSO("a", ""), SSO("a", "copy_headers = [\"X-User\"];"), "mis"},
@@ -47,12 +47,12 @@ static const struct pair {
 	{LAN, ALLOW("10.0.0.0/8\", \"2000::/3"), "miaors"},
 	{DENY("192.0.2.0/24"), "", "miar"},
 	{DENY("192.0.2.0/24"), DENY("192.0.0.0/16"), "mi"},
-	{DENY("192.0.2.0/24"), LAN, "mirs"},
+	{DENY("192.0.2.0/24"), LAN, "mir"},
 	{RATE(60, "1m"), "", "mior"},
 	{RATE(60, "1m"), RATE(60, "1m"), "i"},
 	{RATE(60, "1m"), RATE(1, "1s"), "mi"},
 	{RATE(60, "1m"), RATE(61, "1m"), "mio"},
-	{"", ANN, "s"},
+	{"", ANN, ""},
 };
 
 TestSuite(access_compare, .init = case_enter, .fini = case_leave);
@@ -73,6 +73,19 @@ static struct config *load(struct arena *a, const char *top, const char *first, 
 
 static bool has_finding(struct config *c)
 {
+	struct config_report report = {0};
+	bool found = false;
+
+	for (const struct audit_finding *d = audit_running(c, &report)->findings; d; d = d->next)
+		found |= d->kind != FINDING_INHERITED;
+	config_report_release(&report);
+	config_free(c);
+	return found;
+}
+
+static bool inherits(struct arena *a, const char *want, const char *have)
+{
+	struct config *c = load(a, "", want, arena_printf(a, "priority = 1; %s", have));
 	struct config_report report = {0};
 	bool found = audit_running(c, &report)->findings != NULL;
 
@@ -121,10 +134,8 @@ static const char *places(struct arena *a, const struct pair *p)
 	const char *found = arena_printf(a, "%s%s%s%s%s%s",
 		lacks(r + 1, r, ACCESS_SAME_SETTINGS) ? "m" : "",
 		lacks(r + 1, r, ACCESS_SAME_INSTANCES) ? "i" : "",
-		has_finding(load(a, "", want, arena_printf(a, "priority = 1; %s", p->have))) ? "a"
-											     : "",
-		overrides(a, p) ? "o" : "", removes(a, p) ? "r" : "",
-		host_access(a, c, NULL, "a.test", NULL)->next ? "s" : "");
+		inherits(a, want, p->have) ? "a" : "", overrides(a, p) ? "o" : "",
+		removes(a, p) ? "r" : "", host_access(a, c, NULL, "a.test", NULL)->next ? "s" : "");
 
 	config_free(c);
 	return found;

@@ -23,7 +23,7 @@ static struct rig *rig_with(const char *more)
 	snprintf(routes, sizeof(routes),
 		"{ backend = \"b\"; auth = { realm = \"the lab\"; users = \"%s\"; %s }; },\n"
 		"{ path = \"/own\"; respond = { body = \"own\"; }; auth = { users = \"%s\"; }; },\n"
-		"{ path = \"/free\"; backend = \"b\"; }",
+		"{ path = \"/free\"; public = true; backend = \"b\"; }",
 		users, more, users);
 	return rig_new(&(struct rig_options){.http = routes});
 }

@@ -24,7 +24,7 @@
 
 TestSuite(audit, .init = case_enter, .fini = case_leave);
 
-enum verdict { QUIET, WARNING, ERROR };
+enum verdict { QUIET, NOTE, WARNING, ERROR };
 
 /* `words` are part of the only finding. */
 static void expect(enum verdict verdict, const char *words, const char *text)
@@ -34,26 +34,30 @@ static void expect(enum verdict verdict, const char *words, const char *text)
 	const char *found = report.n_errors    ? report.errors[0]
 			    : c && c->findings ? c->findings->text
 					       : "";
+	enum verdict got = !c					    ? ERROR
+			   : !c->findings			    ? QUIET
+			   : c->findings->kind == FINDING_INHERITED ? NOTE
+								    : WARNING;
 
-	cr_expect_eq(!c ? ERROR : c->findings ? WARNING : QUIET, verdict, "%s\n%s", text, found);
+	cr_expect_eq(got, verdict, "%s\n%s", text, found);
 	cr_expect(strstr(found, words), "%s\n%s", text, found);
 	cr_expect(report.n_errors <= 1 && !(c && c->findings && c->findings->next), "%s", text);
 	config_report_release(&report);
 	config_free(c);
 }
 
-Test(audit, route_within_a_protected_one_is_reported_with_an_example)
+Test(audit, route_within_a_protected_one_is_noted_with_an_example)
 {
-	expect(WARNING, "GET http://a.test/api gets past the login",
+	expect(NOTE, "GET http://a.test/api inherits the login",
 		WEB(APP(AUTH("ann")) OTHER(PATH("/api"))));
-	expect(WARNING, "gets past the allow list", WEB(APP(LAN) OTHER(PATH("/api") AUTH("ann"))));
-	expect(WARNING, "from 10.0.0.1 gets past the deny list",
+	expect(NOTE, "inherits the allow list", WEB(APP(LAN) OTHER(PATH("/api") AUTH("ann"))));
+	expect(NOTE, "from 10.0.0.1 inherits the deny list",
 		WEB(APP("deny = [\"10.0.0.0/8\"];") OTHER(PATH("/api"))));
 }
 
 Test(audit, way_into_a_site_with_paths_is_an_error_unless_the_file_runs_already)
 {
-	const char *text = WEB(APP(PATHS(PATH("/admin") LAN)) APP(FIRST));
+	const char *text = WEB(APP(PATHS(PATH("/admin") LAN)) AT("\"www.a.test\"", "app", ""));
 	struct config_report report = {0};
 	struct config *c = audit_running(case_load(text), &report);
 
@@ -76,7 +80,7 @@ Test(audit, same_servers_under_another_name_or_listener_are_reported)
 {
 	expect(WARNING, "http://www.a.test/ gets past",
 		WEB(APP(LAN) AT("\"www.a.test\"", "app", "")));
-	expect(WARNING, "http://c.test/admin gets past",
+	expect(NOTE, "http://c.test/admin inherits",
 		WEB(AT("[\"a.test\", \"b.test\"]", "app", PATH("/admin") LAN)
 				AT("[\"a.test\", \"b.test\", \"c.test\"]", "app", "")));
 	expect(WARNING, "on this listener",
@@ -84,20 +88,19 @@ Test(audit, same_servers_under_another_name_or_listener_are_reported)
 	expect(QUIET, "", ALL(ON("0.0.0.0:80", "", APP(LAN)) ON("127.0.0.1:8080", "", APP(""))));
 }
 
-Test(audit, what_the_workers_close_is_not_reported)
+Test(audit, what_the_workers_close_is_no_warning)
 {
 	expect(QUIET, "", WEB(APP("") APP(PATH("/admin/") LAN)));
-	expect(QUIET, "",
+	expect(NOTE, "/api/admin is rewritten to a path with the allow list",
 		WEB(APP(PATH("/api") "rewrite = { strip_prefix = \"/api\"; };")
 				APP(PATH("/admin") LAN)));
 }
 
 Test(audit, doubtful_findings_never_refuse_a_file)
 {
-	expect(WARNING, "from 2000::1",
-		WEB(APP(LAN PATHS(PATH("/api") "allow = [\"2000::/3\"];"))));
-	expect(ERROR, "from ::1", WEB(APP(LAN PATHS(PATH("/api") "allow = [\"::/0\"];"))));
-	expect(WARNING, "gets past the login",
+	expect(NOTE, "from 2000::1", WEB(APP(LAN PATHS(PATH("/api") "allow = [\"2000::/3\"];"))));
+	expect(NOTE, "from ::1", WEB(APP(LAN PATHS(PATH("/api") "allow = [\"::/0\"];"))));
+	expect(NOTE, "inherits the login",
 		WEB(APP(PATHS(PATH("/admin") SSO("other"))) APP(FIRST SSO("app"))));
 	expect(WARNING, "from 2001:db8::7",
 		ALL(ON("0.0.0.0:80", "", APP(PATHS(PATH("/admin") AUTH("ann"))))

@@ -90,7 +90,7 @@ Test(host_access, a_less_specific_host_counts_only_where_it_wins)
 Test(host_access, an_open_path_below_a_guarded_one_is_listed)
 {
 	expect_report(load("{ host = 'a';" OPEN "}, { host = 'a'; path = '/x';" LOGIN
-			   "}, { host = 'a'; path = '/x/y';" OPEN
+			   "}, { host = 'a'; path = '/x/y'; public = true;" OPEN
 			   "}, { host = 'a'; path = '/z';" OPEN "}",
 			      "", ""),
 		"# a: everyone\n#   except /x/y: everyone\n#   except /x: login\n");
@@ -166,8 +166,8 @@ Test(host_access, many_exceptions_are_merged_into_the_most_open)
 	const char *routes = "{ host = 'a';" LOGIN "}";
 
 	for (int i = 0; i < 99; i++)
-		routes = arena_printf(arena, "%s, { host = 'a'; path = '/%d'; %s }", routes, i,
-			i == 10 ? OPEN : VPN);
+		routes = arena_printf(arena, "%s, { host = 'a'; path = '/%d'; public = true; %s }",
+			routes, i, i == 10 ? OPEN : VPN);
 	expect_report(load(routes, "", ""),
 		"# a: login\n#   except the most open of 99 routes: everyone\n");
 }

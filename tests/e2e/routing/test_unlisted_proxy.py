@@ -115,6 +115,7 @@ def test_a_plain_restriction_admits_the_proxy_with_a_warning(lab, peer, site, li
     wait_until(is_reported, 30, "the warning")
     wait_until(lambda: peer in lab.daemon.log.read_text(), 30, "the log")
     assert "100.64.2.1" not in lab.daemon.ask("show problems json")
+    assert lab.daemon.ask("diagnose --check").split()[-2:] == ["faults:", "0"]
 
 
 def test_a_router_with_client_ip(network, tmp_path):

@@ -5,12 +5,11 @@
 
 #include <stdio.h>
 
-/* It raises no alert, because any machine on the LAN can send such a header. */
-PROBLEM_KIND(proxy_unlisted, PROBLEM_WARNING,
+/* It is no fault, because the list may mean "only through our proxy", and any machine on the LAN can send such a header. */
+PROBLEM_KIND(proxy_unlisted, PROBLEM_NOTICE,
 	"In the last hour, an `allow` list or a `client` condition admitted a private address that "
 	"[forwards visitors from the internet](listeners.md#behind-a-cdn-or-another-http-proxy).",
-	"If that is your proxy or tunnel, set `trusted_proxies` and `client_address`.",
-	.no_alert = true);
+	"If that is your proxy or tunnel, set `trusted_proxies` and `client_address`.");
 
 enum { LISTED_FOR_MS = 3600 * 1000 };
 

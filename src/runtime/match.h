@@ -32,7 +32,7 @@ struct match_input {
 	/* If set, only the blocks and the routes to this one's servers count, and with `skips_blocks` only the latter. */
 	const struct config_route *only_servers_of;
 	bool skips_blocks;
-	bool skips_protection; /* route as if the file protected nothing from containers */
+	bool is_other_name; /* `host` stands in for the request's, and its blocks do not count */
 	/* For reports, which have no real request: a route with this `match_text` meets its condition. */
 	const char *assumed_match;
 	/* Set by route_find() to a container's route whose access rule the resulting route would skip. The request

@@ -101,7 +101,7 @@ static inline enum match_result meets_condition(
 static __attribute__((noinline)) bool is_skipped(
 	const struct config_route *r, const struct match_input *in)
 {
-	return access_is_block(r) ? in->skips_blocks
+	return access_is_block(r) ? in->skips_blocks || in->is_other_name
 				  : !access_share_servers(in->only_servers_of, r, in);
 }
 
@@ -232,7 +232,7 @@ static bool takes_request(const struct config_listener *listener, struct candida
 
 	if (!discovered_wins(listener, own, found))
 		return false;
-	if (in->skips_protection || !access_protects_host(listener, in) ||
+	if (in->skips_blocks || !access_protects_host(listener, in) ||
 		!access_protects_request(listener, r, in, path))
 		return true;
 	if (own.route >= 0 &&
@@ -519,7 +519,7 @@ static bool add_match(struct inheritance *h, struct inheritance_match m, bool di
 	const struct config_route *r = m.route;
 	enum match_result result = MATCH_NO;
 
-	if ((r == h->heir || discovered || access_has_own_rule(r)) && has_path(r, path))
+	if ((r == h->heir || discovered || inheritance_has_source(r)) && has_path(r, path))
 		result = r == h->heir ? MATCH_YES : meets_condition(r, in, path);
 	if (result == MATCH_NO)
 		return true;

@@ -58,7 +58,7 @@ int route_reading(const struct config_listener *listener, struct match_input *in
 int route_by_labels(const struct config_listener *l, struct match_input *in, struct span path);
 
 /* Fills to->all with to->heir and the other routes that match a normalised path: all discovered ones, or else the
- * configured ones with an access rule. Returns false at a limit. */
+ * configured ones that can pass a rule on. Returns false at a limit. */
 bool route_list_matches(
 	struct inheritance *to, bool discovered, struct match_input *in, struct span path);
 

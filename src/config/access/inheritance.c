@@ -16,6 +16,9 @@
 /* A host with more pairs of routes is not examined, and its requests are. */
 enum { PAIRS_MAX = 65536 };
 
+/* If more of a route's names have access rules of their own, they are tenants, and share none. */
+enum { OTHER_NAMES_MAX = 8 };
+
 /* --- the routes that inherit nothing --- */
 
 static bool is_under(const char *path, const char *prefix)
@@ -24,29 +27,34 @@ static bool is_under(const char *path, const char *prefix)
 }
 
 /* Neither a certificate authority nor a browser's preflight request can log in. */
-static bool is_exempt_test(const struct config_condition *c)
+static bool cannot_log_in(const struct config_condition *c)
 {
-	if (c->kind == CONDITION_METHOD)
-		return strcasecmp(c->value, "OPTIONS") == 0;
-	return c->kind == CONDITION_PATH ? !c->regex && is_under(c->value, ACME_PATH)
-					 : condition_is_secret(c);
+	return c->kind == CONDITION_METHOD
+		       ? strcasecmp(c->value, "OPTIONS") == 0
+		       : c->kind == CONDITION_PATH && !c->regex && is_under(c->value, ACME_PATH);
 }
 
-static bool needs_exempt_test(const struct config_condition *c)
+/* Tests whether each request that meets the condition passes a test for which `is_wanted` holds. */
+static bool needs(
+	const struct config_condition *c, bool (*is_wanted)(const struct config_condition *))
 {
 	size_t n = 0;
 
 	if (c->kind != CONDITION_ALL && c->kind != CONDITION_ANY)
-		return is_exempt_test(c);
+		return is_wanted(c);
 	for (size_t i = 0; i < c->n_children; i++)
-		n += needs_exempt_test(&c->children[i]);
+		n += needs(&c->children[i], is_wanted);
 	return n > 0 && (c->kind == CONDITION_ALL || n == c->n_children);
 }
 
 bool inheritance_exempts(const struct config_route *r)
 {
+	const struct config_route *site = config_route_site(r);
+
 	return r->is_public || !access_has_content(r) || r->private_path ||
-	       is_under(r->path, ACME_PATH) || (r->match && needs_exempt_test(r->match));
+	       (r->match && needs(r->match, condition_is_secret)) ||
+	       is_under(site->path, ACME_PATH) ||
+	       (site->match && needs(site->match, cannot_log_in));
 }
 
 /* Tests whether the service's URL is a public one that leads through the route. */
@@ -133,22 +141,28 @@ static bool outranks(const struct inheritance_match *a, const struct inheritance
 				    : config_route_compare(a->route, b->route) < 0;
 }
 
-/* A route in between replaces a rule as the heir does. The heir then keeps that route's rule instead. */
+bool inheritance_takes(const struct inheritance *h, const struct inheritance_match *from)
+{
+	for (const struct inheritance_match *m = h->all; m < h->all + h->n; m++)
+		if (m->route == h->heir && m->depth >= from->depth && from->route != h->heir &&
+			outranks(m, from))
+			return inheritance_applies(h->listener, h->heir, from->route);
+	return false;
+}
+
+/* A route in between replaces a rule as the heir does, if the heir keeps that route's rule instead. */
 static bool keeps(const struct inheritance *h, const struct inheritance_match *from,
 	const struct access_rule *rule)
 {
-	bool is_taken = false;
-
-	if (!access_is_own_rule(from->route, rule) || from->route == h->heir ||
+	if (!access_is_own_rule(from->route, rule) ||
 		inheritance_has_rule(h->listener, h->heir, rule))
 		return false;
 	for (const struct inheritance_match *m = h->all; m < h->all + h->n; m++)
-		is_taken |= m->route == h->heir && m->depth >= from->depth && outranks(m, from);
-	for (const struct inheritance_match *m = h->all; is_taken && m < h->all + h->n; m++)
 		if (outranks(m, from) && inheritance_replaces(m->route, from->route, rule) &&
-			!inheritance_has_rule(h->listener, m->route, rule))
+			!inheritance_has_rule(h->listener, m->route, rule) &&
+			(m->route == h->heir || inheritance_takes(h, m)))
 			return false;
-	return is_taken && inheritance_applies(h->listener, h->heir, from->route);
+	return inheritance_takes(h, from);
 }
 
 const struct access_rule *inheritance_next(
@@ -177,7 +191,8 @@ static bool could_inherit(const struct config_listener *l, const struct config_r
 	struct inheritance h = {l, r, 2, {{r, 0}, {from, 0}}};
 
 	return strncasecmp(r->path, from->path, strnlen(r->path, strlen(from->path))) == 0 &&
-	       inheritance_next(&h, &(struct inheritance_cursor){0});
+	       (inheritance_next(&h, &(struct inheritance_cursor){0}) ||
+		       (from->n_other_names > 0 && inheritance_takes(&h, &h.all[1])));
 }
 
 /* Marks the heirs of the host's routes, which can also have a less specific host. */
@@ -216,7 +231,7 @@ static void list_other_names(struct arena *arena, struct config_index *seen,
 			*set)
 			names[n++] = r->names[i];
 	}
-	if (seen->used - n_before < 2)
+	if (seen->used - n_before < 2 || n > OTHER_NAMES_MAX)
 		return;
 	r->other_names = memcpy(arena_array(arena, n, sizeof(*names)), names, n * sizeof(*names));
 	r->n_other_names = n;
@@ -230,25 +245,24 @@ void inheritance_mark(struct arena *arena, struct arena *scratch, const struct c
 	uint64_t *sets = arena_array(scratch, l->n_hosts, sizeof(*sets));
 	struct config_index seen = {.arena = scratch};
 
-	for (int host = 0; host < (int)l->n_hosts; host++) {
-		const struct config_host *h = &l->hosts[host];
-		size_t n = 0;
-
-		for (size_t i = 0; i < h->n_routes; i++) {
-			const struct config_route *r = route_at(l, host, i);
-
-			if (access_has_own_rule(r) || access_may_be_restricted(r))
+	for (int host = 0; host < (int)l->n_hosts; host++)
+		for (size_t i = 0; i < l->hosts[host].n_routes; i++)
+			if (access_has_own_rule(route_at(l, host, i)) ||
+				access_may_be_restricted(route_at(l, host, i)))
 				sets[host] = sets[host] * UINT64_C(0x9e3779b97f4a7c15) +
-					     h->routes[i] + 1;
-			if (i < h->n_routes - h->n_discovered && access_has_own_rule(r))
-				from[n++] = r;
-		}
-		mark_heirs(l, host, from, n);
-	}
+					     l->hosts[host].routes[i] + 1;
 	for (size_t i = 0; i < l->n_routes - l->n_discovered; i++) {
 		struct config_route *r = (struct config_route *)(uintptr_t)&l->routes[i];
 
 		if (r->n_names > 1 && !inheritance_exempts(r) && !config_route_site(r)->is_public)
 			list_other_names(arena, &seen, l, r, sets);
+	}
+	for (int host = 0; host < (int)l->n_hosts; host++) {
+		size_t n = 0;
+
+		for (size_t i = 0; i < l->hosts[host].n_routes - l->hosts[host].n_discovered; i++)
+			if (inheritance_has_source(route_at(l, host, i)))
+				from[n++] = route_at(l, host, i);
+		mark_heirs(l, host, from, n);
 	}
 }

@@ -26,6 +26,15 @@ struct inheritance_cursor {
 const struct access_rule *inheritance_next(
 	const struct inheritance *h, struct inheritance_cursor *at);
 
+/* Tests whether the heir takes the request from one of the matches, and so inherits from it. */
+bool inheritance_takes(const struct inheritance *h, const struct inheritance_match *from);
+
+/* Tests whether a route can pass anything on: a rule of its own, or those of its other names. */
+static inline bool inheritance_has_source(const struct config_route *r)
+{
+	return r->n_other_names > 0 || access_has_own_rule(r);
+}
+
 /* Tests whether a route inherits nothing, because it is public, serves no content, needs a secret, or has a purpose
  * that a login would defeat. */
 bool inheritance_exempts(const struct config_route *r);

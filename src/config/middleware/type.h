@@ -15,6 +15,8 @@ struct config_explanation {
 	FILE *file;
 };
 
+enum { CONFIG_ORDER_OF_CHANGES = 400 };
+
 struct config_middleware_type {
 	/* The position among the keys of one group: a unique literal, on the descriptor's first line.
 	 * 1xx see the responses of all others, and a CORS preflight request has no credentials. 2xx

@@ -10,9 +10,10 @@
 #include <stdalign.h>
 #include <stdlib.h>
 
-/* A step of another route, which runs after the request's own chain. Lives in a pooled buffer. */
+/* A step of another route, which runs between those of the request's own chain. Lives in a pooled buffer. */
 struct borrowed_step {
-	struct borrowed_step *next;
+	struct borrowed_step *next; /* by position */
+	size_t position;
 	struct http_chain_step step;
 	size_t size;
 	int route;
@@ -68,18 +69,20 @@ static struct borrowed_step *borrowed_at(const struct http_chain_run *run, size_
 {
 	struct borrowed_step *b = run->borrowed;
 
-	if (!b || i < run->chain->n_steps)
-		return NULL;
-	for (; i > run->chain->n_steps; i--)
+	while (b && b->position < i)
 		b = b->next;
-	return b;
+	return b && b->position == i ? b : NULL;
 }
 
 static const struct http_chain_step *step_at(const struct http_chain_run *run, size_t i)
 {
-	const struct borrowed_step *b = borrowed_at(run, i);
+	size_t own = i;
 
-	return b ? &b->step : &run->chain->steps[i];
+	for (const struct borrowed_step *b = run->borrowed; b && b->position <= i;
+		b = b->next, own--)
+		if (b->position == i)
+			return &b->step;
+	return &run->chain->steps[own];
 }
 
 static const struct middleware_hooks *hooks_at(const struct http_exchange *x, size_t i)
@@ -160,9 +163,11 @@ static enum middleware_result run_step(struct http_exchange *x, size_t i, struct
 	struct middleware_call call = call_at(x, i);
 
 	call.head = head;
-	if (i >= x->chain->chain->n_steps) {
-		x->added_for = (uint8_t)borrowed_at(x->chain, i)->reason;
-		x->chain->lender = borrowed_at(x->chain, i)->route;
+	if (x->chain->borrowed) {
+		const struct borrowed_step *b = borrowed_at(x->chain, i);
+
+		x->added_for = (uint8_t)(b ? b->reason : ADDED_NEVER);
+		x->chain->lender = b ? b->route : x->chain->lender;
 	}
 	if (i < x->chain->entered)
 		return hooks->on_resume(&call);
@@ -217,10 +222,10 @@ enum middleware_result http_chain_start(struct http_exchange *x, const struct ht
 	x->request_edits.pool = http_conn_pool(x->conn);
 	if (added && middleware_borrow(x, added) != MIDDLEWARE_CONTINUE)
 		return MIDDLEWARE_RESPONDED;
-	for (size_t i = 0; i < chain->n_to_login; i++) {
+	for (size_t i = 0; i < run->n_to_login; i++) {
 		const struct middleware_call call = call_at(x, i);
 
-		if (hooks_at(x, i)->on_start &&
+		if (hooks_at(x, i)->on_start && !borrowed_at(run, i) &&
 			hooks_at(x, i)->on_start(&call) != MIDDLEWARE_CONTINUE)
 			return MIDDLEWARE_RESPONDED;
 	}
@@ -349,31 +354,52 @@ static struct http_chain_step step_of(
 	return *step;
 }
 
+/* A borrowed step runs before the steps that change the request, so that a login service sees what the client has
+ * sent. An inherited address list also runs before any login, so that nobody outside it can try passwords. */
+static size_t position_of(const struct http_chain_run *run, const struct added_rule *added)
+{
+	bool precedes_login =
+		added->reason == ADDED_FOR_ROUTE && added->rule.rule_class == ACCESS_ADDRESS_LIST;
+	size_t at = run->n_steps;
+
+	while (at > run->entered &&
+		config_middleware_types[step_at(run, at - 1)->shared_index]->order >=
+			CONFIG_ORDER_OF_CHANGES)
+		at--;
+	for (size_t i = run->entered; precedes_login && i < at; i++)
+		if (step_at(run, i)->hooks->on_start)
+			return i;
+	return at;
+}
+
 static enum middleware_result borrow(struct http_exchange *x, const struct added_rule *added)
 {
 	int route = (int)(added->from - http_exchange_listener(x)->routes);
 	struct http_chain_step step = step_of(x, added, route);
 	struct http_chain_run *run = x->chain;
-	struct borrowed_step **last = &run->borrowed;
+	struct borrowed_step **link = &run->borrowed, *b;
+	size_t at = position_of(run, added), size;
 	struct middleware_call call;
-	size_t size;
 
 	for (size_t i = 0; i < run->n_steps; i++)
 		if (hooks_at(x, i) == step.hooks && step_at(run, i)->group == step.group)
 			return MIDDLEWARE_CONTINUE;
-	while (*last)
-		last = &(*last)->next;
-	*last = buffers_get(
-		http_conn_pool(x->conn), sizeof(**last) + step.hooks->state_size, &size);
-	if (!*last)
+	b = buffers_get(http_conn_pool(x->conn), sizeof(*b) + step.hooks->state_size, &size);
+	if (!b)
 		return out_of_memory(x);
-	**last = (struct borrowed_step){
-		.step = step, .size = size, .route = route, .reason = added->reason};
-	memset((*last)->state, 0, step.hooks->state_size);
-	call = call_at(x, run->n_steps++);
+	while (*link && (*link)->position < at)
+		link = &(*link)->next;
+	*b = (struct borrowed_step){*link, at, step, size, route, added->reason};
+	memset(b->state, 0, step.hooks->state_size);
+	*link = b;
+	for (b = b->next; b; b = b->next)
+		b->position++;
+	run->n_steps++;
+	run->n_to_login += at < run->n_to_login;
 	if (!step.hooks->on_start)
 		return MIDDLEWARE_CONTINUE;
-	run->n_to_login = run->n_steps;
+	call = call_at(x, at);
+	run->n_to_login = at < run->n_to_login ? run->n_to_login : at + 1;
 	run->lacks_login = true;
 	return step.hooks->on_start(&call);
 }

@@ -35,8 +35,7 @@ static inline const struct http_chain *http_chain_of(
 	return &g->chains[listener][route];
 }
 
-/* Runs the request hooks of a chain, and then the `added` rules, which may be NULL. `head` starts with the request
- * head. */
+/* Runs the request hooks of a chain and of the `added` rules, which may be NULL. `head` starts with the request head. */
 enum middleware_result http_chain_start(struct http_exchange *x, const struct http_chain *chain,
 	const struct added_rules *added, struct span head);
 

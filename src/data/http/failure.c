@@ -37,9 +37,10 @@ static bool has_failed(struct http_exchange *x, const struct config_route *route
 {
 	if (x->conn->is_check)
 		return false;
-	if (is_refused_by_other_route(
-		    x)) /* even by a redirect to a login page, which breaks a script */
-		return true;
+	/* A redirect to the login page is ordinary for a page, but it breaks a script and a webhook. */
+	if (is_refused_by_other_route(x))
+		return x->status >= 400 || x->added_for == ADDED_FOR_SPELLING ||
+		       (x->request.method != HTTP_GET && x->request.method != HTTP_HEAD);
 	if (x->conn->hop && x->status == 503 && x->bytes_out < SIGNAL_BYTES)
 		return false; /* returned to the member, which may find another server */
 	if (x->reason == END_ANSWERED && x->folder.cause)

@@ -242,7 +242,8 @@ static bool is_on_one_host(const struct pair *p, enum detour detour)
 	bool has_rule = false;
 
 	if (detour == DETOUR_NAME)
-		return p->host && p->host[0] != '*' && has_name(s, restricted, p->host) &&
+		return (open->n_other_names > 0 || inheritance_exempts(open)) && p->host &&
+		       p->host[0] != '*' && has_name(s, restricted, p->host) &&
 		       has_name(s, open, p->host) && has_name(s, open, s->sample->host);
 	for (const char *rest = s->sample->host; rest; rest = strchr(rest + 1, '.')) {
 		has_rule |= has_name(s, restricted, rest);

@@ -1,13 +1,11 @@
 #include "runtime/access/added.h"
 
-#include "config/access/inheritance.h"
 #include "config/access/server_sets.h"
 #include "http/path.h"
 #include "http/paths/readings.h"
 #include "runtime/access/inherited.h"
 #include "runtime/access/members.h"
 #include "runtime/access/spellings.h"
-#include "runtime/route.h"
 
 /* --- the list --- */
 
@@ -56,47 +54,22 @@ void added_rules_list(struct added_rules *to, const struct config_route *r, bool
 
 /* --- a request --- */
 
-/* The names below a wildcard may be other tenants, so only the exact names share their rules. */
-bool added_rules_next_name(
-	const struct config_route *own, struct span host, size_t *at, struct span *ret)
+/* Adds the logins and address lists of the paths that the request spells under another name of its route. */
+static __attribute__((noinline)) void search_name(const struct spelling_search *s, struct span name)
 {
-	bool is_exact = *at > 0;
-
-	for (size_t i = 0; own->n_other_names > 0 && i < own->n_names && !is_exact; i++)
-		is_exact = span_eq(span_str(own->names[i]), host);
-	while (is_exact && *at < own->n_other_names) {
-		*ret = span_str(own->other_names[(*at)++]);
-		if (!span_eq(*ret, host))
-			return true;
-	}
-	return false;
-}
-
-/* Adds the logins and address lists that the request would meet on its servers under another name. */
-static __attribute__((noinline)) void search_name(struct spelling_search s, struct span name)
-{
-	struct added_rules *to = s.to, found;
-	struct match_input in = *s.in;
-	const struct config_route *other;
+	struct match_input in = *s->in;
+	struct added_rules found;
 
 	in.host = name;
-	in.skips_blocks = true;
-	s.in = &in;
-	s.to = &found;
+	in.is_other_name = true;
 	added_rules_clear(&found);
-	other = spellings_route(&s, s.path, false, &(const struct config_route *){0});
-	if (other && other != s.own)
-		inherited_put(&found, s.own, other, &in);
-	if (other)
-		inherited_find(&found, other, &in, s.path);
-	spellings_search(&s);
+	spellings_search(&(struct spelling_search){&found, s->own, &in, s->path, s->visit, NULL});
 	for (struct added_rule *a = found.all; a < found.all + found.n; a++) {
-		a->heir = s.own;
-		if (a->reason != ADDED_FOR_ROUTE || other == s.own ||
-			!inheritance_replaces(s.own, a->from, &a->rule))
-			added_rules_put(to, s.own, *a, &in);
+		a->heir = s->own;
+		if (!inherited_is_routed_apart(s->own, a->from, s->in))
+			added_rules_append(s->to, *a);
 	}
-	to->has_failed |= found.has_failed;
+	s->to->has_failed |= found.has_failed;
 }
 
 static void search_path(struct spelling_search *s, struct span path)
@@ -110,8 +83,8 @@ static void search_path(struct spelling_search *s, struct span path)
 		return;
 	spellings_search(s);
 	for (size_t at = 0;
-		s->own->may_inherit && added_rules_next_name(s->own, s->in->host, &at, &name);)
-		search_name(*s, name);
+		s->own->may_inherit && inherited_next_name(s->own, s->in->host, &at, &name);)
+		search_name(s, name);
 }
 
 void added_rules_search(struct added_rules *to, const struct config_route *own,

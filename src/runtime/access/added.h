@@ -55,10 +55,6 @@ void added_rules_put(struct added_rules *to, const struct config_route *own, str
 void added_rules_list(struct added_rules *to, const struct config_route *r, bool is_block,
 	struct match_input *in, struct span path);
 
-/* Steps through the other names of `own` whose rules apply to a request for `host`. *at starts as 0. */
-bool added_rules_next_name(
-	const struct config_route *own, struct span host, size_t *at, struct span *ret);
-
 bool added_rules_include(const struct added_rules *list, const struct access_rule *rule);
 
 #endif

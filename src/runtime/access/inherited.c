@@ -3,8 +3,11 @@
 #include "config/access/inheritance.h"
 #include "config/routing/condition.h"
 #include "runtime/access/routers.h"
+#include "runtime/access/spellings.h"
 #include "runtime/route.h"
 #include "runtime/unlisted_proxy.h"
+
+#include <strings.h>
 
 static void put(struct added_rules *to, const struct config_route *heir,
 	const struct config_route *from, const struct access_rule *rule,
@@ -28,6 +31,80 @@ void inherited_put(struct added_rules *to, const struct config_route *heir,
 
 		if (is_kept)
 			put(to, heir, from, rule, in);
+	}
+}
+
+/* --- the other names of a route --- */
+
+bool inherited_next_name(
+	const struct config_route *r, struct span host, size_t *at, struct span *ret)
+{
+	bool is_exact = *at > 0;
+
+	for (size_t i = 0; r->n_other_names > 0 && i < r->n_names && !is_exact; i++)
+		is_exact = span_eq(span_str(r->names[i]), host);
+	while (is_exact && *at < r->n_other_names) {
+		*ret = span_str(r->other_names[(*at)++]);
+		if (!span_eq(*ret, host))
+			return true;
+	}
+	return false;
+}
+
+/* Returns the route that gets a path under the name in->host, or NULL. The headers are left out, because the routing
+ * of an unlisted proxy's visitor would ask for inherited rules again. */
+static const struct config_route *route_of(const struct match_input *in, const char *path)
+{
+	struct match_input probe = *in;
+	int found;
+
+	probe.head = NULL;
+	found = route_reading(in->listener, &probe, span_str(path[0] ? path : "/"));
+	return found >= 0 ? &in->listener->routes[found] : NULL;
+}
+
+bool inherited_is_routed_apart(
+	const struct config_route *r, const struct config_route *from, const struct match_input *in)
+{
+	const struct config_route *own =
+		strlen(from->path) > strlen(r->path) ? route_of(in, from->path) : NULL;
+
+	return own && !own->exact && !own->match && strcasecmp(own->path, from->path) == 0;
+}
+
+/* Adds the rules that the request would meet on the servers of `named` under that route's other names. If the heir
+ * has taken the request from `named`, it gets those that `named` applies under this name. */
+static __attribute__((noinline)) void find_under_names(struct added_rules *to,
+	const struct config_route *heir, const struct config_route *named, struct match_input *in,
+	struct span path)
+{
+	struct match_input there = *in;
+	struct added_rules found;
+	struct spelling_search s = {&found, named, &there, .path = path};
+
+	there.is_other_name = true;
+	for (size_t at = 0; inherited_next_name(named, in->host, &at, &there.host);) {
+		const struct config_route *other;
+
+		added_rules_clear(&found);
+		other = spellings_route(&s, path, false, &(const struct config_route *){0});
+		if (other && other != named)
+			inherited_put(&found, named, other, &there);
+		if (other)
+			inherited_find(&found, other, &there, path);
+		to->has_failed |= found.has_failed;
+		for (const struct added_rule *a = found.all; a < found.all + found.n; a++) {
+			const char *start = strlen(a->from->path) > strlen(named->path)
+						    ? a->from->path
+						    : named->path;
+
+			if ((heir == named ? !inherited_is_routed_apart(named, a->from, in)
+					   : route_of(in, start) == named) &&
+				!inheritance_replaces(heir, a->from, &a->rule) &&
+				(!a->rule.group ||
+					!inheritance_has_rule(in->listener, heir, &a->rule)))
+				put(to, heir, a->from, &a->rule, &there);
+		}
 	}
 }
 
@@ -57,6 +134,9 @@ static void find_in_file(struct added_rules *to, const struct config_route *heir
 	for (struct inheritance_cursor at = {0}; (rule = inheritance_next(&h, &at));)
 		if (rule->rule_class & classes)
 			put(to, heir, rule->owner, rule, in);
+	for (const struct inheritance_match *m = h.all; m < h.all + h.n && !in->is_other_name; m++)
+		if (m->route->n_other_names > 0 && inheritance_takes(&h, m))
+			find_under_names(to, heir, m->route, in, path);
 }
 
 /* A router for a whole host keeps the rules of its service's next router, which it outranks only by the length of
@@ -70,7 +150,7 @@ static void find_in_labels(struct added_rules *to, const struct config_route *he
 	for (size_t i = 0; i < h.n && h.all[i].depth == 0; i++) {
 		const struct config_route *next = h.all[i].route;
 
-		if (next->priority >= router->priority ||
+		if (next->priority >= router->priority || next->closed_by == CLOSED_BY_ENTRYPOINT ||
 			!(next->closed ? text_eq(next->container, router->container)
 				       : access_share_servers(router, next, in)))
 			continue;
@@ -152,6 +232,8 @@ void inherited_find(struct added_rules *to, const struct config_route *heir, str
 {
 	const struct config_listener *l = in->listener;
 
+	if (heir->n_other_names > 0 && !in->is_other_name)
+		find_under_names(to, heir, heir, in, path);
 	if (heir->may_inherit && route_is_discovered(l, (int)(heir - l->routes)))
 		return find_in_labels(to, heir, heir, in, path);
 	if (heir->may_inherit)

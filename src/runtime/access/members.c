@@ -187,7 +187,8 @@ static bool has_inherited(const struct route_table *theirs, const struct route_c
 	const struct own_request *own, const struct added_rule *a)
 {
 	const struct announced_route *from = their_route(theirs, own->listener, a->from, a->host);
-	const struct announced_route *heir = their_route(theirs, own->listener, a->heir, a->host);
+	const struct announced_route *heir =
+		their_route(theirs, own->listener, a->heir, own->in->host);
 	struct access_set want = {
 		.of_route = {1, &a->rule, NULL}, .users = access_current_users(own->snapshot)};
 

@@ -4,6 +4,7 @@
 #include "config/access/rewrites.h"
 #include "http/path.h"
 #include "http/paths/readings.h"
+#include "runtime/access/inherited.h"
 #include "runtime/access/routers.h"
 #include "runtime/access/spellings.h"
 #include "runtime/route.h"
@@ -19,7 +20,7 @@ struct check {
 	struct added_rules *added;
 	const struct reach *reach;
 	const struct spelling_search *spelled; /* NULL while the path itself is checked */
-	bool is_other_name; /* in->host is another name of the route, whose blocks and limits stay there */
+	const struct match_input *as_sent;     /* has the request's own host, which `in` may not */
 };
 
 bool rewritten_needs_check(
@@ -54,6 +55,16 @@ static void narrow(struct protected_target *g, const struct config_route *from)
 	g->route = from;
 }
 
+/* `public` drops the rules that a site keeps of a router for its whole host. */
+static bool is_left_to_route(
+	const struct check *c, const struct protected_target *g, const struct added_rule *a)
+{
+	if (c->in->is_other_name && inherited_is_routed_apart(c->route, a->from, c->as_sent))
+		return true;
+	return c->route->is_public && a->heir && a->from->container && !g->path[0] &&
+	       !a->from->match;
+}
+
 static void add_target(const struct check *c, struct protected_target *g, struct span path)
 {
 	const struct config_route *taker = g->route;
@@ -71,11 +82,11 @@ static void add_target(const struct check *c, struct protected_target *g, struct
 	if (!config_route_refuses(taker))
 		g->rules.of_route = (struct access_list){found.n, rules, NULL};
 	classes = rewrites_judge(c->rewrites, c->route, c->reach, g, c->path);
-	if (c->spelled || c->is_other_name)
+	if (c->spelled || c->in->is_other_name)
 		classes &= c->spelled && is_exception(c, g, path) ? 0 : ACCESS_ANY_RULE;
 	for (struct added_rule *a = found.all; a < found.all + found.n; a++) {
 		a->reason = c->spelled ? ADDED_FOR_SPELLING : ADDED_FOR_REWRITE;
-		if (a->rule.rule_class & classes)
+		if (a->rule.rule_class & classes && !is_left_to_route(c, g, a))
 			added_rules_put(c->added, c->route, *a, c->in);
 	}
 }
@@ -205,10 +216,12 @@ void rewritten_find_rules(const struct config_listener *l, int route, unsigned m
 	struct match_input *in, struct added_rules *ret)
 {
 	const struct rewrites *w = l->access->rewrites;
-	struct span path = in->request->path, host = in->host;
+	struct span path = in->request->path;
+	struct match_input as_sent = *in;
 	struct check c = {.rewrites = w,
 		.route = &l->routes[route],
 		.in = in,
+		.as_sent = &as_sent,
 		.path = without_added(w, path),
 		.added = ret,
 		.reach = &w->reaches[route]};
@@ -217,13 +230,13 @@ void rewritten_find_rules(const struct config_listener *l, int route, unsigned m
 	for (; missed_regexes > 0 && c.reach->unmatched; missed_regexes--)
 		c.reach = c.reach->unmatched;
 	added_rules_clear(ret);
-	in->listener = l;
+	in->listener = as_sent.listener = l;
 	do {
 		c.host = hostmatch_find(l->match, in->host);
 		(http_path_is_plain(path) ? check_reading : check_readings)(&c, path);
-		c.is_other_name = in->skips_blocks = true;
+		in->is_other_name = true;
 		in->only_servers_of = c.route;
-	} while (added_rules_next_name(c.route, host, &at, &in->host));
+	} while (inherited_next_name(c.route, as_sent.host, &at, &in->host));
 }
 
 void rewritten_predict(struct arena *arena, const struct config_listener *l, int route,

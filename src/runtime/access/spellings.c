@@ -135,8 +135,7 @@ const struct config_route *spellings_route(const struct spelling_search *s, stru
 	int found;
 
 	in.only_servers_of = s->own;
-	in.skips_blocks |= skips_blocks;
-	in.skips_protection = skips_blocks;
+	in.skips_blocks = skips_blocks;
 	in.closed_by = NULL;
 	found = route_reading(in.listener, &in, path);
 	s->in->regex_spent = in.regex_spent;

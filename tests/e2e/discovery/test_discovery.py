@@ -136,7 +136,7 @@ def test_a_published_port_that_bypasses_an_access_rule_is_reported(node, docker)
     node.wait("all.example", 403)
     found = node.problems("container_exposed")
     assert sorted(found) == ["all", "login", "public"] and "published on 203.0.113.5," in found["public"]["text"]
-    assert (found["all"]["severity"], found["all"]["text"]) == ("notice", (
+    assert (found["all"]["severity"], found["all"]["text"]) == ("warning", (
         "port 8003 is published on all addresses, so clients can bypass the login or address list; "
         'in Compose, write ports: ["127.0.0.1:8003:80"]'))
     docker.come("all", 80, http__routers__all__rule="Host(`all.example`)", http__routers__all__middlewares="vpn",

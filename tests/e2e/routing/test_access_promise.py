@@ -51,6 +51,11 @@ class Explanation:
         self.lines = [line.split(None, 1) for line in self.text.splitlines()]
 
     def status_for(self, visitor):
+        """An inherited address list runs before the logins."""
+        for block in re.findall(r"(?m)^  also +the route inherits.*\n((?:  (?:allow|deny|auth) .*\n)*)", self.text):
+            for key, value in re.findall(r"(allow|deny) +(.*)", block):
+                if visitor.is_in(value) == (key == "deny"):
+                    return 403
         for key, value in self.lines:
             users = USERS["staff" if value.endswith("/staff") else "admins"]
             if key in ("allow", "deny") and visitor.is_in(value) == (key == "deny"):

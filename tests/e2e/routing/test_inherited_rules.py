@@ -98,6 +98,45 @@ def test_the_login_does_not_extend_to_a_wildcard_or_to_other_servers(lab):
     assert lab.load(ADMIN, BOTH + "API") == [] and lab.statuses("/admin", host=WWW) == [200]
 
 
+def test_a_route_for_the_second_name_keeps_the_login_unless_it_has_that_very_path(lab):
+    www = f'host = "{WWW}"; '
+    lab.load(ADMIN, BOTH + "APP", www + "API " + BELOW, www + "APP " + STRIP)
+    assert lab.statuses("/admin/api /v1/admin /v1/x", host=WWW) == [401, 401, 200]
+    lab.load(ADMIN, BOTH + "APP" + paths(STRIP), www + 'APP path = "/admin"; ' + ADMINS)
+    assert [admitted(lab, path, host=WWW) for path in ("/admin", "/admin.json", "/v1/admin")] == [{"ann"}] * 3
+
+
+def test_many_names_with_rules_of_their_own_are_tenants(lab):
+    names = [f"t{i}.example.test" for i in range(10)]
+    doors = lab.load(f"host = {names}; APP".replace("'", '"'), *(f'host = "{n}"; APP {LOCKED}' for n in names[1:]))
+    assert len(doors) == 9 and lab.statuses("/admin", host=names[0]) == [200]
+
+
+@pytest.mark.parametrize("route, target", [(BELOW, "/admin/api"), (STRIP, "/v1/admin"), ('path = "/x";', "/admin.json")])
+def test_a_login_service_sees_the_headers_of_the_client(lab, route, target):
+    edits = 'headers = { request_set = { Authorization = "Bearer alice"; }; request_remove = "Cookie"; };'
+    lab.load("SITE APP " + edits, 'SITE APP SSO path = "/admin";', "SITE APP " + route + edits)
+    lab.login.asked.clear()
+    assert lab.statuses(target, {"Cookie": "a=b"}) == [401]
+    assert {(request.get("authorization"), request["cookie"]) for request in lab.login.asked} == {(None, "a=b")}
+
+
+def test_nobody_outside_an_inherited_list_can_try_passwords(lab):
+    lab.load("SITE APP VPN", 'SITE API path = "/api"; PASSWORD')
+    assert lab.statuses("/api") + lab.statuses("/api", BOB) + lab.statuses("/api", client=INSIDER) == [403, 403, 401]
+
+
+def test_a_route_of_another_host_in_between_replaces_nothing(lab):
+    lab.load("SITE APP PASSWORD", 'host = "*.example.test"; API priority = 1; ' + ADMINS,
+             'SITE APP path = "/x"; priority = 2;')
+    assert admitted(lab, "/x") == {"bob"}
+
+
+def test_an_entry_for_preflights_inherits_like_any_other(lab):
+    lab.load("SITE APP" + paths(LOCKED, 'match = { method = "OPTIONS"; }; priority = 1;'))
+    assert lab.statuses("/ /admin", method="OPTIONS")[1] == 401
+
+
 def test_a_rewritten_path_asks_for_the_login(lab):
     assert lab.load("SITE APP", ADMIN, "SITE APP " + STRIP) == []
     assert "/v1/admin is rewritten to a path with the login at line 4" in lab.run("-c").stderr
@@ -181,6 +220,11 @@ def test_the_visitor_of_an_unlisted_proxy_meets_an_inherited_login(lab):
         lab.load(*sites)
         assert lab.statuses("/api", client="192.168.1.5") == [200]
         assert lab.statuses("/api", {"X-Forwarded-For": "203.0.113.9"}, "192.168.1.5") == [401]
+
+
+def test_the_visitor_of_an_unlisted_proxy_meets_the_login_of_another_name(lab):
+    lab.load(ADMIN, BOTH + f"APP match = {{ {LAN} }};")
+    assert lab.statuses("/ /admin", {"X-Forwarded-For": "203.0.113.9"}, "192.168.1.5", WWW) == [200, 401]
 
 
 def test_a_folder_hides_what_an_inherited_login_protects(lab):

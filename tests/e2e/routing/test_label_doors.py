@@ -194,6 +194,18 @@ def test_router_for_whole_hosts_keeps_the_login_of_its_service(lab):
     assert lab.statuses("/ /api") == [200, 401]
 
 
+def test_router_for_two_hosts_keeps_the_login_of_one_of_them(lab):
+    lab.serve('host = "b.example.test"; API')
+    lab.start(WHOLE, A + ";lock")
+    assert lab.statuses("/") + lab.statuses("/", host="www.a.example.test") + lab.statuses("/", BOB) == [401, 401, 200]
+
+
+def test_public_entry_with_a_rewrite_drops_the_login_of_the_whole_host(lab):
+    lab.serve(SITE + paths('path = "/s"; PUBLIC rewrite = { strip_prefix = "/s"; };'))
+    lab.start(A + ";lock")
+    assert lab.statuses("/ /s/x") == [401, 200]
+
+
 def test_router_with_a_condition_or_a_priority_is_an_exception(lab):
     lab.serve('host = "b.example.test"; API')
     lab.start(f"({WHOLE}) && Method(`GET`)", LOCKED)

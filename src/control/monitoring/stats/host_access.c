@@ -6,7 +6,7 @@
 #include "config/routing/condition.h"
 #include "config/routing/offload.h"
 #include "control/routing/announcements/absent_routes.h"
-#include "runtime/access/added.h"
+#include "runtime/access/inherited.h"
 #include "runtime/access/protected_routes.h"
 #include "runtime/access/routers.h"
 #include "runtime/forwarding/choice.h"
@@ -380,7 +380,7 @@ static void add_candidate(struct survey *s, const struct config_host *h, size_t 
 	own = route_rule(s, r);
 	*c = (struct candidate){with_inherited(s, own, r), depth, i,
 		route_is_discovered(s->listener, h->routes[i]), NULL};
-	for (size_t at = 0; added_rules_next_name(r, s->host, &at, &name);)
+	for (size_t at = 0; inherited_next_name(r, s->host, &at, &name);)
 		if (hostmatch_find(s->listener->match, name) >= 0)
 			add_parts(s, c, own, hostmatch_find(s->listener->match, name));
 	for (int at = hostmatch_find(s->listener->match, s->host);

@@ -3,10 +3,10 @@
 #include "config/middleware/type.h"
 #include "control/routing/discovery/ports.h"
 
-/* It is no fault, because a router or a firewall may keep outsiders from the port. */
-PROBLEM_KIND(container_exposed, PROBLEM_NOTICE,
+PROBLEM_KIND(container_exposed, PROBLEM_WARNING,
 	"A container is behind a login or an address list, but the engine also publishes its port "
-	"on all addresses or on a public one.",
+	"on "
+	"all addresses or on a public one.",
 	"Remove the port from `ports`, or [publish it on "
 	"loopback](docker.md#published-ports-bypass-access-rules) or on a private address.",
 	.no_alert = true);

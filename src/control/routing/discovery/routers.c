@@ -669,6 +669,8 @@ static bool add_route(struct scan *r, const struct router *router, struct contai
 		other < out->routes + out->n_routes; other++) {
 		if (other->entrypoint != route.entrypoint || strcmp(other->when, route.when) != 0)
 			continue;
+		if (other->keeps && route.protects) /* `other` needs this route's rules */
+			continue;
 		/* An absent container's route hides only its like. */
 		if (other->away &&
 			!(text_eq(other->away, route.away) && text_eq(other->then, route.then) &&

@@ -100,7 +100,11 @@ static void add_path(const struct check *c, struct span path, const struct confi
 	struct protected_target g;
 
 	c->added->has_failed |= found < ROUTE_NONE;
-	if (found >= 0 && rewrites_describe(c->rewrites, c->host, &l->routes[found], &g) &&
+	/* The request passes the rules of its own route anyway. */
+	if (found < 0 || (&l->routes[found] == c->route && !c->route->may_inherit &&
+				 !c->route->may_keep_routers))
+		return;
+	if (rewrites_describe(c->rewrites, c->host, &l->routes[found], &g) &&
 		carrier == (g.is_moved ? g.carrier : NULL) &&
 		(!g.carrier || access_share_servers(c->route, g.carrier, c->in)))
 		add_target(c, &g, path);

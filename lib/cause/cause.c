@@ -80,7 +80,8 @@ const struct end_reason_text end_reasons[END_REASONS] = {
 		"The request used an unsupported feature."},
 	[END_REWRITE_REFUSED] = {"RW", "rewrite_refused",
 		"another route protects the rewritten path",
-		"Another route protects the [rewritten path](routing.md#rewrites-and-access-rules), "
+		"Another route protects the [rewritten "
+		"path](routing.md#rewrites-and-access-rules), "
 		"and its rules cannot be applied, as in a folder of `files` (403)."},
 	[END_MAINTENANCE] = {"KW", "maintenance", "the host is in maintenance",
 		"`aegisctl maint` has put the host into maintenance (503)."},

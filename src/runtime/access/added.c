@@ -33,7 +33,7 @@ void added_rules_put(struct added_rules *to, const struct config_route *own, str
 	struct access_comparison c = {.have = access_of_route(own),
 		.want = {.of_route = {1, &next.rule, NULL}},
 		.policy = ACCESS_SAME_LIMIT_KINDS};
-	struct access_rule current;
+	struct access_rule current = {0};
 
 	c.have.users = c.want.users = access_current_users(in->snapshot);
 	if (access_next(&c.want, &(size_t){0}, &current) &&

@@ -112,7 +112,8 @@ def test_many_names_with_rules_of_their_own_are_tenants(lab):
     assert len(doors) == 9 and lab.statuses("/admin", host=names[0]) == [200]
 
 
-@pytest.mark.parametrize("route, target", [(BELOW, "/admin/api"), (STRIP, "/v1/admin"), ('path = "/x";', "/admin.json")])
+@pytest.mark.parametrize("route, target",
+                         [(BELOW, "/admin/api"), (STRIP, "/v1/admin"), ('path = "/x";', "/admin.json")])
 def test_a_login_service_sees_the_headers_of_the_client(lab, route, target):
     edits = 'headers = { request_set = { Authorization = "Bearer alice"; }; request_remove = "Cookie"; };'
     lab.load("SITE APP " + edits, 'SITE APP SSO path = "/admin";', "SITE APP " + route + edits)

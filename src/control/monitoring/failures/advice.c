@@ -359,13 +359,13 @@ void failure_describe(const struct failure *f, struct textbuf *out)
 
 static bool is_of_other_route(const struct failure *f)
 {
-	return access_advice(f) && !text_eq(f->key, FAILURE_KEY_STATUS);
+	return access_advice(f) && strcmp(f->key, FAILURE_KEY_STATUS) != 0;
 }
 
 void failure_advise(const struct failure *f, struct textbuf *out)
 {
 	for (size_t i = 0; i < sizeof(clues) / sizeof(clues[0]); i++)
-		if (text_eq(f->clue.name, clues[i].name) && !is_of_other_route(f))
+		if (strcmp(f->clue.name, clues[i].name) == 0 && !is_of_other_route(f))
 			return expand(f, clues[i].fix, out);
 	expand(f, advice_of(f)->fix, out);
 }

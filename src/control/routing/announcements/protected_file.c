@@ -43,7 +43,8 @@ bool protected_members_set(
 	next.addresses = at->addresses;
 	next.n_addresses = at->n_addresses;
 	*at = next;
-	at->bytes = memcpy(copy, announcement.p, announcement.n);
+	memcpy(copy, announcement.p, announcement.n);
+	at->bytes = copy;
 	at->n_bytes = announcement.n;
 	return true;
 }
@@ -84,7 +85,8 @@ bool protected_members_set_addresses(
 	if (span_eq(span_of(m->addresses, m->n_addresses), span_of(next, n)) || !(copy = malloc(n)))
 		return false;
 	free(m->addresses);
-	m->addresses = memcpy(copy, next, n);
+	memcpy(copy, next, n);
+	m->addresses = copy;
 	m->n_addresses = n;
 	return true;
 }

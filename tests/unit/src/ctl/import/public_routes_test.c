@@ -10,7 +10,7 @@
 #define STAFF "service: s, middlewares: [staff]"
 #define ADMINS "service: s, middlewares: [admins]"
 #define LAN "service: s, middlewares: [lan]"
-#define A_AND(rule) "Host(`a`) && " rule
+#define A_AND(rule) ("Host(`a`) && " rule)
 #define ADMIN A_AND("PathPrefix(`/admin`)")
 
 static size_t count(const char *text, const char *word)

@@ -46,6 +46,9 @@ def test_explain_prints_the_same(source, part, tmp_path):
             if source != "corpus" and warned_keys(check) and not LOOP.search(text):
                 before = examples.run(tree / "aegislb", file, "-c")
                 assert warned_keys(check) <= warned_keys(before), text + check.stderr
+            if "aegislb: note: " in check.stderr:  # NEWS announces that a route with a warning now inherits the rule
+                assert "warning: " in examples.run(tree / "aegislb", file, "-c").stderr, text + check.stderr
+                continue
             for query in examples.queries(text):
                 old, new = (result_of(program, file, query) for program in (tree / "aegislb", AEGISLB))
                 assert new == old, f"{query}\n{text}"

@@ -58,16 +58,15 @@ static void predict(void *arg)
 	rewritten_predict(w->arena, l, (int)(w->route - l->routes), w->in, w->added);
 }
 
-/* Appends the rules for the rewritten path. Returns false if that path is refused. */
-static bool follow_rewrite(const struct config_explanation *to, const struct config_route *r,
-	const struct match_input *in, struct added_rules *added)
+void explain_find_added_rules(
+	struct added_rules *to, const struct config_route *r, const struct match_input *in)
 {
-	struct rewriting w = {.arena = arena_try_new(), .route = r, .in = in, .added = added};
+	struct rewriting w = {.arena = arena_try_new(), .route = r, .in = in, .added = to};
 
+	added_rules_find(to, r, in);
 	if (!w.arena || !arena_try(w.arena, predict, &w))
-		config_explain(to, "out of memory while following the rewrite");
+		to->has_failed = true;
 	arena_free(w.arena);
-	return !added->has_failed;
 }
 
 bool explain_added_rules(const struct config *c, const struct config_route *r,
@@ -81,12 +80,12 @@ bool explain_added_rules(const struct config *c, const struct config_route *r,
 		config_explain(&to,
 			"removes  the client's %s, which a login sets for this application",
 			h->name);
-	added_rules_find(&added, r, in);
+	explain_find_added_rules(&added, r, in);
 	for (size_t i = 0; i < added.n; i++) {
 		has_spelling |= added.all[i].reason == ADDED_FOR_SPELLING;
 		inherits |= added.all[i].reason == ADDED_FOR_ROUTE;
 	}
-	if (added.has_failed || !follow_rewrite(&to, r, in, &added)) {
+	if (added.has_failed) {
 		config_explain(&to, "the path is ambiguous: the request is refused");
 		return false;
 	}

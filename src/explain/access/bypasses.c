@@ -6,6 +6,7 @@
 #include "config/access/inheritance.h"
 #include "config/access/prepare.h"
 #include "config/access/rewrites.h"
+#include "regex/example.h"
 #include "runtime/access/rewritten.h"
 #include "runtime/route.h"
 
@@ -312,6 +313,20 @@ static bool try_endings(
 	return false;
 }
 
+/* An expression without a literal start may look for a directory anywhere, as imported ones do. */
+static bool try_example(
+	const struct pair *p, struct sample_plan *plan, const char *pattern, const char *wanted)
+{
+	char example[SAMPLE_TEXT_SIZE];
+	const char *first, *last;
+
+	regex_example(pattern, "", &p->audit->sample->prng, example, sizeof(example));
+	first = strchr(example, '/');
+	last = strrchr(example, '/');
+	return first && (try_endings(p, plan, span_of(first, (size_t)(last - first)), wanted) ||
+				try_endings(p, plan, span_str(first), wanted));
+}
+
 /* A request for the open route starts with its path, or with what one of its rewrites looks for. */
 static bool try_starts(const struct pair *p, struct sample_plan *plan, const char *wanted)
 {
@@ -325,6 +340,11 @@ static bool try_starts(const struct pair *p, struct sample_plan *plan, const cha
 			found = try_endings(p, plan, span_str(w->strip_prefixes.items[k]), wanted);
 		if (w->substitution.pattern && !found)
 			found = try_endings(p, plan, regex_prefix(w->substitution.pattern), wanted);
+		if (w->substitution.pattern && !found && p->only_notes)
+			found = try_example(
+				p, plan, regex_pattern(w->substitution.pattern), wanted);
+		if (w->strip_regex && !found && p->only_notes)
+			found = try_example(p, plan, regex_pattern(w->strip_regex), wanted);
 	}
 	return found;
 }
@@ -458,7 +478,14 @@ void audit_note_rewrite(
 	struct audit *s, struct route_ref restricted, struct route_ref open, const char *host)
 {
 	struct pair p = {s, restricted, open, host, .only_notes = true};
+	struct sample_plan plan = {.host = host, .routes = {open.route}};
 
-	if (audit_find_evader(restricted, open, &p.client))
-		try_rewrites(&p);
+	if (!audit_find_evader(restricted, open, &p.client))
+		return;
+	try_rewrites(&p);
+	/* A rewrite can also lead below the protected path. */
+	plan.client = p.client;
+	for (unsigned n = 0; n < SAMPLE_ENDINGS && sample_make(s->sample, &plan, n); n++)
+		if (sample_route(s->sample, open.listener, &plan) == open.route)
+			gets_through(&p, DETOUR_REWRITE);
 }

@@ -167,7 +167,7 @@ void audit_note_rewrite(
 
 /* --- pairs.c --- */
 
-/* Notes the rewrites that the search for bypasses skips: those to a block, and those of public routes. */
+/* Notes the rewrites that the search for bypasses skips, such as those to a block and those of public routes. */
 void audit_note_rewrites(struct audit *s);
 
 /* Lists the routes that take requests which the rule of another is meant for, or that serve its files. */

@@ -167,13 +167,11 @@ void audit_note_rewrites(struct audit *s)
 		const char *host = w.route->n_names > 0 ? w.route->names[0] : NULL;
 		const struct config_host *h =
 			&w.listener->hosts[audit_first_host(w.listener, host)];
-		bool is_public = w.route->is_public || config_route_site(w.route)->is_public;
 
 		for (size_t i = 0; audit_reach_of(w) && i < h->n_routes - h->n_discovered; i++) {
 			struct route_ref other = {w.listener, &w.listener->routes[h->routes[i]]};
 
-			if ((access_is_block(other.route) ||
-				    (is_public && access_has_rule(other.route->rules))) &&
+			if ((access_is_block(other.route) || access_has_own_rule(other.route)) &&
 				n_pairs++ < NOTED_PAIRS_MAX)
 				audit_note_rewrite(s, other, w, host);
 		}

@@ -21,8 +21,7 @@ def warnings(tmp_path, routes=(ROOT,), backend="", listener="", top=""):
 
 
 @pytest.mark.parametrize("routes, backend, warning", [
-    ([STRIP, ADMIN], "", "bypass the protection"),
-    ([STRIP, ADMIN, ADMIN.replace("/admin", "/api/admin")], "", None),
+    ([STRIP, ADMIN], "", "note: conf:2: GET http://any.example:8080/api/admin is rewritten"),
     ([STRIP.replace("strip_prefix", 'add_prefix = "/v1"; strip_prefix'), ADMIN], "", None),
     ([STRIP, ROOT], "", None),
     ([ROOT], 'proxy_protocol = "v2"; reuse = "always";', "no effect with proxy_protocol"),
@@ -45,9 +44,8 @@ STRIP_AND_REPLACE = rewriting('strip_prefix = "/api"; regex = "^/v1/(.*)"; repla
 API_ADMIN = ADMIN.replace("/admin", "/api/admin")
 
 
-@pytest.mark.parametrize("routes, listener, warns", [
+@pytest.mark.parametrize("routes, listener, is_noted", [
     ([ROOT, ADMIN], LISTENER_STRIPS, True),
-    ([ROOT, ADMIN, API_ADMIN], LISTENER_STRIPS, True),  # /apiadmin
     ([ROOT, '{ path = "/admin"; respond = { status = 403; }; }'], LISTENER_STRIPS, True),
     ([ROOT, '{ match = { path_regex = "^/admin"; }; respond = { status = 403; }; }'], LISTENER_STRIPS, True),
     ([ROOT, '{ match = { path_regex = "[.]env$"; }; respond = { status = 403; }; }'], LISTENER_STRIPS, False),
@@ -57,7 +55,7 @@ API_ADMIN = ADMIN.replace("/admin", "/api/admin")
     ([STRIP.replace("path", 'host = "a.test"; path'), ADMIN], "", True),
     ([STRIP, '{ path = "/login"; rate_limit = { requests = 1; }; backend = "app"; }'], "", False),
     ([STRIP_AND_REPLACE, ADMIN], "", True),
-    ([STRIP_AND_REPLACE, ADMIN, API_ADMIN], "", False),
+    ([STRIP_AND_REPLACE, ADMIN, API_ADMIN], "", True),
     ([STRIP_AND_REPLACE, ADMIN.replace('path = "/admin";', "")], "", True),
     ([STRIP_AND_REPLACE.replace("/v1", ""), ADMIN], "", False),
     ([STRIP, '{ rate_limit = { requests = 1; }; backend = "app"; }'], "", False),
@@ -68,12 +66,12 @@ API_ADMIN = ADMIN.replace("/admin", "/api/admin")
     ([rewriting('regex = "^/api/(.*)"; replacement = "/v2/$1";'), ADMIN], "", False),
     ([rewriting('add_prefix = "/admin";'), ADMIN], "", True),
     ([rewriting('path = "/admin/a";'), ADMIN], "", False),
-    ([rewriting('add_prefix = "/admin";'), ADMIN, '{ path = "/admin/api"; backend = "app"; }'], "", False),
-    ([rewriting('path = "/healthz";'), ADMIN.replace('path = "/admin";', "")], "", False),
+    ([rewriting('add_prefix = "/admin";'), ADMIN, '{ path = "/admin/api"; public = true; backend = "app"; }'], "", False),
+    ([rewriting('path = "/healthz";', 'path = "/api"; public = true;'), ADMIN.replace('path = "/admin";', "")], "", False),
 ])
-def test_rewrite_into_a_protected_path(tmp_path, routes, listener, warns):
+def test_rewrite_into_a_protected_path(tmp_path, routes, listener, is_noted):
     text = warnings(tmp_path, routes, listener=listener)
-    assert ("bypass the protection" in text) == warns, text
+    assert ("note: " in text) == is_noted and "warning" not in text, text
 
 
 def test_condition_on_an_identity_header(tmp_path):

@@ -117,12 +117,14 @@ def test_a_loop_below_a_stripped_prefix_is_listed(lab):
     assert lab.fill("`diagnose HOST/app`") in lab.await_problem("host_broken", "notice")["text"]
 
 
-def test_a_rewrite_to_a_guarded_path_is_not_requested_directly(lab):
-    lab.nginx("location = / { return 302 /api/admin; }")
+@pytest.mark.parametrize("route, target", [
+    ('path = "/api"; rewrite = { strip_prefix = "/api"; };', "/api/admin"), ('path = "/admin/api";', "/admin/api")],
+    ids=["rewrite", "inherited"])
+def test_a_path_with_the_login_of_another_route_is_not_requested_directly(lab, route, target):
+    lab.nginx("location = / { return 302 %s; }" % target)
     other = ', { host = "HOST"; servers = ["127.0.0.1:%d"]; health = "off"; ' % APP
-    lab.configure(more=other + 'path = "/api"; rewrite = { strip_prefix = "/api"; }; }' +
-                  other + 'path = "/admin"; %s }' % AUTH)
-    assert lab.visit() == 403
+    lab.configure(more=other + route + " }" + other + 'path = "/admin"; %s }' % AUTH)
+    assert lab.visit() == 401
     assert "from the application" not in lab.diagnose()
     assert {target for _, target, _ in lab.own_requests()} == {"/"}
 

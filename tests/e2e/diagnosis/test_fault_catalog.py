@@ -12,8 +12,8 @@ from harness.labs.diagnosis_lab import DiagnosisLab, advice_in
 from harness.labs.endpoints import loopback_namespace
 
 SOURCE = Path(__file__).parents[3] / "lib/cause/cause.c"
-# The last two are in protection/test_stalled_clients.py and sandbox/test_late_keeper.py.
-OWN_TESTS = {"vip_moved", "mirror_stalled", "client_stalled", "keeper_busy"}
+# The last three are in protection/test_stalled_clients.py, sandbox/test_late_keeper.py and files/test_file_access.py.
+OWN_TESTS = {"vip_moved", "mirror_stalled", "client_stalled", "keeper_busy", "rewrite_refused"}
 
 
 @pytest.fixture(scope="module")

@@ -174,12 +174,11 @@ def test_site_that_gains_a_guard_does_not_open_a_labelled_path(lb, engine, guard
     lb.begin()
     lb.wait("a.test", 401, "/admin")
     lb.conf.write_text(lb.conf.read_text().replace(target, f"{target}; {guard}"))
-    status = 401 if "deny" in guard else 503  # a site without a login or an allow list keeps the router's
     assert lb.ctl("reload").returncode == 0
-    assert [lb.get("a.test"), lb.get("a.test", "/admin")] == ["web", status]
+    assert [lb.get("a.test"), lb.get("a.test", "/admin")] == ["web", 401]
     assert "web" not in [lb.get("a.test", path) for path in ("//admin", "/%61dmin", "/admin/../x", "/admin;x")]
     assert list(lb.problems("route_protected")) == ["a.test"] and not lb.problems("open_door")
-    assert ("503" if status == 503 else "of container web") in lb.ctl("explain", "a.test/admin").stdout
+    assert "of container web" in lb.ctl("explain", "a.test/admin").stdout
 
 
 @pytest.mark.parametrize("labels", [router("old", "HostRegexp(`^.+$`)", middlewares="gone@file"),

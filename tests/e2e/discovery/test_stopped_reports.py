@@ -146,8 +146,8 @@ CASES = {
     "same host": (HOST, [NAMED], {"/": 401}, {"": "login"}, None),
     "path": (ADMIN, [NAMED], {"/": "file", "/admin": 401}, {"": "everyone", "/admin*": CLOSED}, "warning"),
     "path and wildcard": (ADMIN, [WILD], {"/": "file", "/admin": 401}, {"": "everyone", "/admin*": CLOSED}, "notice"),
-    "longer path": (HOST, [WILD, NAMED + 'path = "/up";'], {"/": 401, "/up": "file"},
-                    {"": CLOSED, "/up": "everyone"}, "notice"),
+    "longer path": (HOST, [WILD, NAMED + 'path = "/up";'], {"/": 401, "/up": 401},
+                    {"": CLOSED, "/up": "login"}, "notice"),
     "priority": (HOST, [WILD + "priority = 1;"], {"/": "file"}, {"": "everyone"}, None),
 }
 

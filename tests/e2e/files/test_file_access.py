@@ -413,3 +413,9 @@ def test_ordinary_sites_have_no_alarm_or_refusal(lab, sites, targets):
 def test_a_protected_part_of_an_application_has_its_deep_links(lab):
     lab.load_quietly(OPEN + paths('path = "/admin"; PASSWORD'))
     assert lab.get("/admin/users").status == 401 and lab.get("/admin/users", BOB).text == "home"
+
+
+def test_a_rewrite_into_a_protected_folder_is_refused_and_explained(lab):
+    lab.load(*LAYOUTS["mounted"][0])
+    assert lab.get("/m/v1/private/a.txt").status == 403
+    wait_until(lambda: "request that path through its own route" in lab.daemon.ask("show failures"), 10, "the advice")

@@ -375,10 +375,10 @@ def test_notices_about_the_node_and_maintenance_leave_the_sites_healthy(site, br
 def start_wiki(site, monkeypatch):
     monkeypatch.setenv("HOOK", "/t0ps3cret")
     auth = f'auth = {{ users = "{site.folder}/users"; }};'
-    routes = [f'host = "wiki.test"; {auth}', 'host = "wiki.test"; path = "/my_api";',
+    routes = [f'host = "wiki.test"; {auth}', 'host = "wiki.test"; path = "/my_api"; public = true;',
               'host = "wiki.test"; path = ${HOOK};',
               f'host = "wiki.test"; path = "/admin"; allow = ["10.0.0.0/8"]; {auth}',
-              f'host = "wiki.test"; match = {{ query = {{ name = "q"; value = "{HOSTILE}"; }}; }};',
+              f'host = "wiki.test"; public = true; match = {{ query = {{ name = "q"; value = "{HOSTILE}"; }}; }};',
               'host = "bücher.test"; allow = ["10.0.0.0/8"];', 'host = "*.apps.test";']
     return start(site, listeners=web_listener(
         f'{{ {keys} servers = "127.0.0.1:{1 + i}"; health = "off"; }}' for i, keys in enumerate(routes)))

@@ -9,7 +9,8 @@
 PROBLEM_KIND(proxy_unlisted, PROBLEM_NOTICE,
 	"In the last hour, an `allow` list or a `client` condition admitted a private address that "
 	"[forwards visitors from the internet](listeners.md#behind-a-cdn-or-another-http-proxy).",
-	"If that is your proxy or tunnel, set `trusted_proxies` and `client_address`.");
+	"If that is your proxy or tunnel, set `trusted_proxies` and `client_address`. Any program "
+	"at that address can then claim any client address.");
 
 enum { LISTED_FOR_MS = 3600 * 1000 };
 

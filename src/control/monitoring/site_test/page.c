@@ -1,5 +1,6 @@
 #include "control/monitoring/site_test/page.h"
 
+#include "explain/added_rules.h"
 #include "explain/forwarding.h"
 #include "runtime/route.h"
 
@@ -47,6 +48,33 @@ static void read_middleware(struct page *p)
 	}
 }
 
+static struct http_request request_of(const struct page *p)
+{
+	return (struct http_request){.method_text = span_str("GET"),
+		.path = url_path(&p->url),
+		.query = span_str(p->url.target + url_path(&p->url).n)};
+}
+
+/* The rules of other routes protect the page from direct requests too. */
+static void read_added_rules(struct page *p)
+{
+	const struct snapshot *v = servers_snapshot(p->servers);
+	const struct http_request get = request_of(p);
+	struct added_rules added;
+
+	explain_find_added_rules(&added, p->route,
+		&(struct match_input){.host = span_str(p->url.host),
+			.request = &get,
+			.listener = p->listener,
+			.snapshot = v});
+	for (const struct added_rule *a = added.all; a < added.all + added.n; a++) {
+		p->is_guarded |= a->rule.rule_class != ACCESS_LIMIT;
+		p->takes_authorization |= a->rule.kind == ANNOUNCED_RULE_AUTH;
+		p->has_forward_auth |= a->rule.kind == ANNOUNCED_RULE_FORWARD_AUTH;
+		p->is_blocked |= a->rule.kind == ANNOUNCED_RULE_REFUSAL;
+	}
+}
+
 static void set_route(struct page *p, int route)
 {
 	const struct config_listener *l = p->listener;
@@ -60,13 +88,12 @@ static void set_route(struct page *p, int route)
 	if (config_route_has_application(p->route) && p->route->backend >= 0)
 		p->backend = servers_backend(p->servers, (size_t)p->route->backend);
 	read_middleware(p);
+	read_added_rules(p);
 }
 
 static void find_route(struct page *p, const struct config_listener *l)
 {
-	const struct http_request get = {.method_text = span_str("GET"),
-		.path = url_path(&p->url),
-		.query = span_str(p->url.target + url_path(&p->url).n)};
+	const struct http_request get = request_of(p);
 	struct match_input in = {.host = span_str(p->url.host), .request = &get};
 	struct forwarding_outlook outlook = {0};
 	int route;
@@ -141,7 +168,7 @@ bool page_of_sample(const struct servers *servers, const struct sample *s, struc
 
 bool page_has_admitted(const struct page *p, unsigned status)
 {
-	if (p->rewrites_path && (status == 403 || p->has_redirect))
+	if (p->is_blocked || (p->rewrites_path && (status == 403 || p->has_redirect)))
 		return false; /* another route may protect the rewritten path */
 	/* forward_auth and error pages can refuse with any status. */
 	return !p->is_guarded || (!p->has_forward_auth && !p->has_redirect && status != 0 &&

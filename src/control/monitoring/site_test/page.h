@@ -21,6 +21,7 @@ struct page {
 	bool is_named;	      /* and it is not a route for any host */
 	bool is_forwarded;    /* to another member, which loopback clients are not */
 	bool is_guarded;      /* the route restricts access */
+	bool is_blocked;      /* the error response of another route applies */
 
 	/* From the route's middleware */
 	const char *rewritten_host; /* NULL: the server gets the client's Host */

@@ -278,7 +278,8 @@ static bool is_kept_out(const struct visit *v)
 	unsigned status = v->response->status;
 
 	return !v->is_direct && v->response->error != ETIMEDOUT &&
-	       (v->response->got_alert || (v->page.rewrites_path && status == 403) ||
+	       (v->response->got_alert || v->page.is_blocked ||
+		       (v->page.rewrites_path && status == 403) ||
 		       (v->page.is_guarded && (status == 0 || status == 401 || status == 403)));
 }
 

@@ -154,7 +154,7 @@ class Echo(Handler):
 
 
 class Policy(Handler):
-    """An auth service that compares the path as it gets it. Only alice may enter /admin and /private."""
+    """An auth service that compares the path as it gets it. Only alice may enter /admin, /app/admin and /private."""
 
     def serve(self) -> None:
         uri, is_alice = self.headers["X-Forwarded-Uri"], self.headers["Authorization"] == "Bearer alice"
@@ -162,7 +162,7 @@ class Policy(Handler):
         if is_alice:
             self.respond(200, b"", "Remote-User: alice", "Authorization: Bearer verified")
         else:
-            self.respond(401 if uri.startswith(("/admin", "/private")) else 200)
+            self.respond(401 if uri.startswith(("/admin", "/app/admin", "/private")) else 200)
 
 
 @contextlib.contextmanager

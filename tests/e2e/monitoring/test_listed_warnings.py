@@ -130,7 +130,7 @@ def test_what_another_problem_reports_is_not_listed_twice(site, tmp_path):
     lb = plain(site, listeners=f""",
         {{ name = "secure"; mode = "http"; bind = ["*:8443", "192.0.2.1:8444"];
            tls = {{ certificates = ["{tmp_path}/other.pem"]; }};
-           routes = ( {{ host = "a.test"; path = "/admin/"; allow = ["10.0.0.0/8"]; backend = "aegis"; }},
+           routes = ( {{ host = "a.test"; path = "/admin/"; respond = {{ status = 403; }}; }},
                       {{ host = "a.test"; backend = "aegis"; priority = 1; }} ); }}""",
                more=f'discovery = {{ docker = {{ socket = "{tmp_path}/none.sock"; entrypoint = "secure"; }}; }};')
     printed = ctl(lb, "reload").stderr

@@ -66,8 +66,10 @@ API_ADMIN = ADMIN.replace("/admin", "/api/admin")
     ([rewriting('regex = "^/api/(.*)"; replacement = "/v2/$1";'), ADMIN], "", False),
     ([rewriting('add_prefix = "/admin";'), ADMIN], "", True),
     ([rewriting('path = "/admin/a";'), ADMIN], "", False),
-    ([rewriting('add_prefix = "/admin";'), ADMIN, '{ path = "/admin/api"; public = true; backend = "app"; }'], "", False),
-    ([rewriting('path = "/healthz";', 'path = "/api"; public = true;'), ADMIN.replace('path = "/admin";', "")], "", False),
+    ([rewriting('add_prefix = "/admin";'), ADMIN, '{ path = "/admin/api"; public = true; backend = "app"; }'], "",
+     False),
+    ([rewriting('path = "/healthz";', 'path = "/api"; public = true;'), ADMIN.replace('path = "/admin";', "")], "",
+     False),
 ])
 def test_rewrite_into_a_protected_path(tmp_path, routes, listener, is_noted):
     text = warnings(tmp_path, routes, listener=listener)

@@ -104,3 +104,13 @@ void traefik_router(struct traefik_object *o, const char *default_rule, struct t
 	traefik_differs(o, "respondingtimeouts", "the listener's timeouts apply");
 	traefik_finish(o);
 }
+
+bool traefik_is_for_whole_hosts(const struct traefik_router *router)
+{
+	const struct traefik_rule *rule = &router->rule;
+
+	for (size_t i = 0; i < rule->n; i++)
+		if (!rule->places[i].host[0] || rule->places[i].path[0] || rule->places[i].exact)
+			return false;
+	return !rule->match && !router->has_priority && !router->is_tcp;
+}

@@ -222,3 +222,11 @@ const char *traefik_rule_keys(struct arena *a, const struct traefik_rule *rule, 
 		keys = arena_printf(a, "%sexact = true; ", keys);
 	return rule->match ? arena_printf(a, "%smatch = %s; ", keys, rule->match) : keys;
 }
+
+bool traefik_rule_has_host(const struct traefik_rule *rule, const char *host)
+{
+	for (size_t i = 0; i < rule->n; i++)
+		if (strcasecmp(rule->places[i].host, host) == 0)
+			return true;
+	return false;
+}

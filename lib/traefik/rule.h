@@ -34,6 +34,8 @@ struct traefik_rule {
 void traefik_rule_parse(
 	struct arena *a, const char *text, enum traefik_syntax syntax, struct traefik_rule *ret);
 
+bool traefik_rule_has_host(const struct traefik_rule *rule, const char *host);
+
 /* Returns the keys that select place i in an HTTP route: host, path and match. */
 const char *traefik_rule_keys(struct arena *a, const struct traefik_rule *rule, size_t i);
 

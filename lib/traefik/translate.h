@@ -34,6 +34,10 @@ struct traefik_router {
 /* Reads an HTTP or TCP router. `default_rule` may be "". */
 void traefik_router(struct traefik_object *o, const char *default_rule, struct traefik_router *ret);
 
+/* Tests for an HTTP router with nothing but hosts in its rule, and without a priority. Labels cannot say `public`, so
+ * any other router may be a deliberate exception to a login. */
+bool traefik_is_for_whole_hosts(const struct traefik_router *router);
+
 struct traefik_service {
 	const char *keys; /* of a backend, except name, servers and tls */
 	bool pass_host;

@@ -6,6 +6,7 @@
 #include "config/access/inheritance.h"
 #include "config/access/prepare.h"
 #include "config/access/rewrites.h"
+#include "config/routing/condition.h"
 #include "regex/example.h"
 #include "runtime/access/rewritten.h"
 #include "runtime/route.h"
@@ -83,10 +84,9 @@ static bool is_other_site(const struct pair *p, const struct config_route *restr
 
 /* --- reports --- */
 
-static bool is_certain(const struct pair *p)
+static bool is_certain(const struct pair *p, const struct addr *client)
 {
-	return !p->is_doubtful &&
-	       audit_is_certain(p->restricted, p->open, &p->audit->sample->client);
+	return !p->is_doubtful && audit_is_certain(p->restricted, p->open, client);
 }
 
 /* Another application below a wildcard is no part of the wildcard's site. */
@@ -132,7 +132,7 @@ static const char *fix_of(const struct pair *p, enum detour detour, int evaded)
 	return "repeat that access rule here";
 }
 
-static void report(const struct pair *p, enum detour detour, int evaded)
+static void report(const struct pair *p, enum detour detour, int evaded, const struct addr *client)
 {
 	struct audit *s = p->audit;
 
@@ -150,7 +150,7 @@ static void report(const struct pair *p, enum detour detour, int evaded)
 				"access rule for this path%s",
 				audit_rule_name(evaded), audit_container(p->restricted.route),
 				audit_mark_advice(p->open)));
-	audit_add_sample(s, p->open, is_certain(p) && leads_into_paths(p, detour),
+	audit_add_sample(s, p->open, is_certain(p, client) && leads_into_paths(p, detour),
 		arena_printf(s->scratch, "gets past the %s at %s%s; %s%s", audit_rule_name(evaded),
 			audit_line(s, p->restricted.route, p->open.route),
 			detour == DETOUR_NONE ? "" : " to the same servers",
@@ -190,6 +190,11 @@ static void find_added(struct audit *s, struct route_ref w, struct added_rules *
 	rewritten_predict(s->scratch, &own, (int)(w.route - own.routes), &in, ret);
 }
 
+static bool depends_on_client(struct route_ref w)
+{
+	return w.route->match && condition_tests(w.route->match, CONDITION_CLIENT);
+}
+
 static bool stands_for(const struct pair *p, const struct added_rule *a, int evaded)
 {
 	return !a->rule.group ||
@@ -205,7 +210,7 @@ static bool gets_rule_anyway(const struct pair *p, int evaded)
 	struct access_rule rules[ADDED_RULES_MAX];
 	struct access_set lists = {.of_route = {0, rules, NULL}};
 	struct audit_sample *v = p->audit->sample;
-	struct clients clients = {{v->client}, 1};
+	struct clients clients = {{v->client, sample_stranger, sample_other_stranger}, 3};
 	struct added_rules added;
 	size_t n;
 
@@ -222,12 +227,14 @@ static bool gets_rule_anyway(const struct pair *p, int evaded)
 		audit_clients_of_networks(
 			&clients, networks, a->rule.kind == ANNOUNCED_RULE_ALLOW ? n : 0);
 	}
-	if (added.has_failed || clients.n == 1 || p->open.route->match ||
-		p->restricted.route->match)
+	if (added.has_failed || added.n == 0 || depends_on_client(p->open) ||
+		depends_on_client(p->restricted))
 		return added.has_failed;
 	audit_clients_of_lists(&clients, p->open, ANNOUNCED_RULE_ALLOW, CLIENTS_MAX);
 	for (const struct addr *c = clients.all; c < clients.all + clients.n; c++) {
-		if (!audit_passes(lists, c) || audit_evaded(p->restricted, p->open, c) != evaded)
+		if (!audit_passes(lists, c) || !audit_admits(p->open, c) ||
+			(evaded != ANNOUNCED_RULE_REFUSAL &&
+				audit_evaded(p->restricted, p->open, c) != evaded))
 			continue;
 		v->client = *c;
 		return false;
@@ -257,7 +264,8 @@ static bool is_on_one_host(const struct pair *p, enum detour detour)
 /* Reports the current request, which takes the open route, if it gets past the rule. */
 static bool gets_through(const struct pair *p, enum detour detour)
 {
-	int evaded = audit_evaded(p->restricted, p->open, &p->audit->sample->client);
+	struct addr first = p->audit->sample->client;
+	int evaded = audit_evaded(p->restricted, p->open, &first);
 
 	if (evaded == ACCESS_NOTHING || gets_rule_anyway(p, evaded) || p->only_notes)
 		return false;
@@ -265,7 +273,9 @@ static bool gets_through(const struct pair *p, enum detour detour)
 			? audit_labels_intend(p->audit, p->restricted, p->open, p->host)
 			: evaded != ANNOUNCED_RULE_REFUSAL && is_on_one_host(p, detour))
 		return false;
-	report(p, detour, evaded);
+	/* Only a list of the route itself makes an exception to a block, and not one that it inherits. */
+	report(p, detour, evaded,
+		evaded == ANNOUNCED_RULE_REFUSAL ? &first : &p->audit->sample->client);
 	return true;
 }
 

@@ -191,8 +191,7 @@ void audit_clients_of_lists(
 
 bool audit_find_evader(struct route_ref restricted, struct route_ref open, struct addr *ret)
 {
-	/* The second is for lists that copy the first from documentation. */
-	struct clients clients = {{sample_stranger, {.family = AF_INET, .ip = {198, 18, 0, 7}}}, 2};
+	struct clients clients = {{sample_stranger, sample_other_stranger}, 2};
 
 	audit_clients_of_lists(&clients, open, ANNOUNCED_RULE_ALLOW, NETWORKS_TRIED);
 	audit_clients_of_lists(&clients, restricted, ANNOUNCED_RULE_DENY, NETWORKS_TRIED);

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
+const struct addr sample_other_stranger = {.family = AF_INET, .ip = {198, 18, 0, 7}};
 const struct addr sample_stranger = {.family = AF_INET, .ip = {203, 0, 113, 7}};
 
 const struct addr sample_ipv6_stranger = {

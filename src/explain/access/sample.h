@@ -11,8 +11,8 @@
 enum { SAMPLE_TEXT_SIZE = 1280, SAMPLE_TESTS_MAX = 8, SAMPLE_ATTEMPTS = 48 };
 enum { SAMPLE_ENDINGS = 3 }; /* consecutive attempts try them in turn; the first is empty */
 
-/* Addresses from the ranges for documentation. */
-extern const struct addr sample_stranger, sample_ipv6_stranger;
+/* Addresses from the ranges for documentation, and another for lists that copy those. */
+extern const struct addr sample_stranger, sample_ipv6_stranger, sample_other_stranger;
 
 struct sample_plan {
 	const char *host; /* a name or a wildcard; NULL: any name */

@@ -176,6 +176,11 @@ def test_a_route_keeps_the_nearest_login(lab):
     assert admitted(lab, "/admin/api") == {"ann"}
 
 
+def test_an_inherited_list_does_not_hide_a_way_past_a_block(lab):
+    door, = lab.refusals("SITE APP VPN" + paths('path = "/admin"; BLOCK'), "SITE APP " + BELOW)
+    assert "from 100.64.0.1 gets past the block" in door.text
+
+
 def test_deny_lists_add_up(lab):
     first, second = 'deny = "192.0.2.1"; ', 'path = "/a"; deny = "192.0.2.2"; '
     for sites in ["SITE APP " + first, "SITE API " + second], ["SITE APP " + first + paths(second)]:

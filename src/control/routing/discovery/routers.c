@@ -577,25 +577,6 @@ static void close_unprotected(struct scan *r, struct routers *routers, const str
 			x->why_unprotected = r->last_note;
 }
 
-/* Labels cannot say `public`. Any condition beyond the host, and a priority, is how they write an exception. */
-static bool is_for_whole_hosts(const struct router *router)
-{
-	const struct traefik_rule *rule = &router->is.rule;
-
-	for (size_t i = 0; i < rule->n; i++)
-		if (!rule->places[i].host[0] || rule->places[i].path[0] || rule->places[i].exact)
-			return false;
-	return !rule->match && !router->is.has_priority && !router->is.is_tcp;
-}
-
-static bool has_host(const struct router *router, const char *host)
-{
-	for (size_t i = 0; i < router->is.rule.n; i++)
-		if (strcasecmp(router->is.rule.places[i].host, host) == 0)
-			return true;
-	return false;
-}
-
 /* Lists the hosts on which `open` could serve the requests of a router with access rules for the same service. */
 static void find_kept_hosts(struct scan *r, const struct routers *routers, struct router *open)
 {
@@ -607,10 +588,10 @@ static void find_kept_hosts(struct scan *r, const struct routers *routers, struc
 			(rule->n == 1 && x->is.priority > open->is.priority) ||
 			!is_way_around(open, x))
 			continue;
-		for (size_t i = 0; i < rule->n; i++)
-			if (has_host(x, rule->places[i].host) &&
-				!containers_list_has(hosts, rule->places[i].host))
-				traefik_append(r->arena, &hosts, rule->places[i].host);
+		for (const struct traefik_place *p = rule->places; p < rule->places + rule->n; p++)
+			if (traefik_rule_has_host(&x->is.rule, p->host) &&
+				!containers_list_has(hosts, p->host))
+				traefik_append(r->arena, &hosts, p->host);
 	}
 	open->keeps = hosts.n > 0 ? traefik_quote_list(r->arena, hosts) : NULL;
 }
@@ -710,11 +691,10 @@ static bool has_http_router(struct scan *r, const struct routers *routers,
 	const struct config_entrypoint *e, const char *host)
 {
 	for (const struct router *x = routers->all; x < routers->all + routers->n; x++)
-		for (size_t i = 0;
-			!x->is.is_tcp && container_is_ready(x->container) && i < x->is.rule.n; i++)
-			if (strcasecmp(x->is.rule.places[i].host, host) == 0 &&
-				fit_of(&r->out->settings, &x->is, e) == FIT_EXACT)
-				return true;
+		if (!x->is.is_tcp && container_is_ready(x->container) &&
+			traefik_rule_has_host(&x->is.rule, host) &&
+			fit_of(&r->out->settings, &x->is, e) == FIT_EXACT)
+			return true;
 	return false;
 }
 
@@ -813,7 +793,7 @@ void routers_read(struct scan *r)
 	for (size_t i = 0; i < routers.n; i++)
 		close_unprotected(r, &routers, &routers.all[i]);
 	for (size_t i = 0; i < routers.n; i++)
-		if (is_for_whole_hosts(&routers.all[i]))
+		if (traefik_is_for_whole_hosts(&routers.all[i].is))
 			find_kept_hosts(r, &routers, &routers.all[i]);
 	qsort(routers.all, routers.n, sizeof(*routers.all), by_priority);
 	for (size_t i = 0; i < r->out->settings.n_entrypoints; i++)

@@ -104,6 +104,28 @@ def check_containers(node):
     if node.has("stopped containers"):
         assert node.get("stopped.test").status == 503
         assert "2s" in node.ask("explain stopped.test")
+    if node.has("protected routers"):
+        assert [node.get("app.test", path).status for path in ("/private/users", "/private.php")] == [503, 503]
+    if node.has("spread"):
+        assert "\n  spread " in node.ask("explain spread.test")
+
+
+def check_export(node, facts):
+    def export(host):
+        return node.ctl("certs", "export", host, "export", "--then", "echo reloaded")
+
+    def check_files(host):
+        assert chain.read_text().startswith(facts["acme"][host]) and key.stat().st_mode & 0o777 == 0o640
+        tls_context(chain, key)  # fails unless they belong together
+
+    subprocess.run(["tar", "-xpf", "export.tar"], cwd=node.folder, check=True)
+    folder, (stored, other) = node.folder / "export", facts["acme"]
+    chain, key = folder / "fullchain.pem", folder / "privkey.pem"
+    assert [export(stored), export(stored)] == ["reloaded\n", ""], "only the pending command runs"
+    check_files(stored)
+    assert "Wrote the certificate" in export(other)
+    check_files(other)
+    assert not list(folder.glob("*.orig*"))
 
 
 @pytest.mark.parametrize("commit", release.VERSIONS)
@@ -122,6 +144,8 @@ def test_a_single_node_has_its_data(lab, facts):
         assert node.get("named.test").text == "83"
     if node.has_anycast():
         assert "drained by an operator" in node.ask("show anycast")
+    if node.has("export"):
+        check_export(node, facts)
     if node.has("acme"):
         assert {host: node.certificate(host) for host in facts["acme"]} == facts["acme"]
         assert [cert["acme"]["state"] for cert in node.show("certs")] == ["valid", "valid"] and not accounts
@@ -144,6 +168,8 @@ def check_revisions(node, facts):
     printed = subprocess.check_output([*node.prefix, AEGISLB, "-f", node.conf, "--print-config"], text=True)
     for renamed in 'per = "7m";', f'nameservers = ["{CLIENT}:8053"];', f'allow = ["{CLIENT}"];':
         assert renamed in printed
+    if node.has("hash"):
+        assert 'hash_key = "{header:X-Tenant}";' in printed
     if node.has("sources"):
         assert 'provider = "exec"' in node.ctl("export", "--file", "part.conf")
     node.ctl("rollback", "--force", "web", "1")  # needs admin.key, and its public half in cluster.conf

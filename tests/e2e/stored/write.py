@@ -71,7 +71,22 @@ def add_containers(node, docker):
         await_saved(node, "discovered.conf", "stopped.test")
         docker.crash("job")
         await_saved(node, "discovered.conf", "awaits")
+    if node.has("protected routers"):  # closed for another reason than its middleware
+        docker.come("private", 8000, http__routers__private__rule="Host(`app.test`) && PathPrefix(`/private`)",
+                    http__routers__private__service="unknown", http__routers__private__middlewares="login",
+                    http__middlewares__login__basicauth__users=USER)
+        await_saved(node, "discovered.conf", "protects = true")
+    if node.has("spread"):
+        docker.come("copy", 8000, {"aegislb.spread": "true"}, http__routers__copy__rule="Host(`spread.test`)")
+        await_saved(node, "discovered.conf", "spread = true")
     await_saved(node, "discovered.conf", "/admin")
+
+
+def export_certificate(node):
+    """The folder is archived, because neither git nor `make dist` would keep all of its links, modes and names."""
+    node.ctl("certs", "export", ACME_HOSTS[0], "export")  # without --then, so that a command remains pending
+    (node.folder / "export/privkey.pem").chmod(0o640)
+    subprocess.run(["tar", "-cf", "export.tar", "export"], cwd=node.folder, check=True)
 
 
 def write_single(lab, facts):
@@ -91,6 +106,8 @@ def write_single(lab, facts):
         await_certificates(node)
         facts["acme"] = {host: node.certificate(host) for host in ACME_HOSTS}
         facts["account key"] = account_key(node)
+    if node.has("export"):
+        export_certificate(node)
     if node.has("dns"):
         await_saved(node, "dns.json", CLIENT)
     if node.has("anycast"):
@@ -213,6 +230,8 @@ def main(commit):
         for name, node in lab.stored.items():
             for part in filter(Path.exists, (node.state, node.etc)):
                 shutil.copytree(part, target / name / part.name)
+            for archive in node.folder.glob("*.tar"):
+                shutil.copy(archive, target / name)
     (target / "facts.json").write_text(json.dumps({"time": int(time.time()), **facts}, indent=1) + "\n")
 
 

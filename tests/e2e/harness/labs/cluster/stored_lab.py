@@ -23,6 +23,7 @@ SINCE = {
     "admin token": "00a9fc0b", "internal ca": "00a9fc0b", "sources": "00a9fc0b",
     "repeated records": "b670c983",
     "stopped containers": "bf294d64",
+    "export": "c0dfb828", "protected routers": "c0dfb828", "spread": "c0dfb828", "hash": "c0dfb828",
 }
 CLIENT, PORTS = "10.10.10.50", (81, 82, 83)
 BANNED = "10.10.10.1"  # the gateway
@@ -144,7 +145,8 @@ class Balancer(StoredNode):
     def sites(self):
         listeners = ["""{ name = "web"; mode = "http"; bind = ["*:80"]; routes = (
             { host = ["app.test", "closed.test"]; backend = "app"; } ); }"""]
-        backends = [backend("app", 81, 82)]
+        hashing = 'balance = "hash"; hash_key = "{header:X-Tenant}";' * self.has("hash")
+        backends = [backend("app", 81, 82, more=hashing)]
         if self.has("members"):
             listeners.append('{ name = "front"; mode = "tcp"; bind = 8000; default_backend = "nodes"; }')
             backends.append('{ name = "nodes"; members = "web"; proxy_protocol = "v2"; }')

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 /* The oldest release that works in a hot upgrade or a cluster with this one. */
-#define BUILD_OLDEST_PARTNER "0.7.0"
+#define BUILD_OLDEST_PARTNER "0.8.0"
 
 /* The release and the source revision, such as "0.2.0+g1a2b3c4d". At most 31 bytes, which is what
  * the cluster protocol carries. */

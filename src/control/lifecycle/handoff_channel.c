@@ -198,20 +198,6 @@ static bool keeps_alerts(const struct handoff_channel *t, const struct config_al
 	return true;
 }
 
-/* 0.7.0 sends no version, but it is the first release whose state has this counter. */
-static bool is_supported(const struct handoff_channel *t)
-{
-	json_t *state;
-	bool has_counter;
-
-	if (t->version[0])
-		return !build_is_too_old(t->version);
-	state = t->state ? json_loads(t->state, 0, NULL) : NULL;
-	has_counter = json_object_get(json_object_get(state, "ended"), "keeper_busy") != NULL;
-	json_decref(state);
-	return has_counter;
-}
-
 bool handoff_channel_receive(
 	struct handoff_channel *t, const struct config *config, char *why, size_t why_size)
 {
@@ -231,7 +217,7 @@ bool handoff_channel_receive(
 		return refuse(why, why_size, "the running process has exited", err);
 	if (!listen_to(t, why, why_size))
 		return false;
-	if (is_supported(t))
+	if (t->version[0] && !build_is_too_old(t->version))
 		return true;
 	snprintf(why, why_size,
 		"The running aegislb is older than " BUILD_OLDEST_PARTNER " " REPLY_NEEDS_RESTART);

@@ -272,9 +272,7 @@ static void load_server(const struct handoff_deps *deps, const json_t *o)
 
 	if (!s)
 		return;
-	/* Release 0.7.0 tells only whether the server has ever passed. */
-	s->passed_at.us = json_object_get(o, "passed_at") ? number(o, "passed_at")
-							  : number(o, "checks_passed") > 0;
+	s->passed_at.us = number(o, "passed_at");
 	if (s->unresolved || json_is_true(json_object_get(o, "unresolved")))
 		return;
 	s->backend->is_stale = true;

@@ -37,16 +37,16 @@ def too_old(node):
 
 def test_an_old_member_is_a_problem_until_it_is_upgraded_and_blocks_no_upgrade(towns):
     node, old, later = towns.make(3, profile="slow", vips="").nodes.values()
-    expected = [("critical", "lb-02", "runs 0.6.0, but this release works only with 0.7.0 or later: upgrade lb-02")]
+    expected = [("critical", "lb-02", "runs 0.7.0, but this release works only with 0.8.0 or later: upgrade lb-02")]
     node.start()
     with successors([]) as pids, member(later, "0.10.0+g1a2b3c4d", node):
-        with member(old, "0.6.0+g1a2b3c4d", node):
+        with member(old, "0.7.0+g1a2b3c4d", node):
             assert too_old(node) == expected
             reply = node.ask("upgrade", timeout=60)
             assert "has taken over" in reply
             pids.append(int(reply.split()[1]))
             assert too_old(node) == expected and node.states()["lb-02"] == "alive"
-        with member(old, "0.7.0+g1a2b3c4d", node):
+        with member(old, "0.8.0+g1a2b3c4d", node):
             assert too_old(node) == []
 
 

@@ -19,13 +19,13 @@ def relay_upgrades(program, change):
     program.chmod(0o755)
 
 
-@pytest.mark.parametrize("change", ["old state", "0.6.9+g1a2b3c4d"])
-def test_a_predecessor_before_0_7_0_is_refused_and_keeps_serving(upgraded, change):  # noqa: F811
+@pytest.mark.parametrize("change", ["unversioned", "0.7.9+g1a2b3c4d"])
+def test_a_predecessor_before_the_previous_release_is_refused_and_keeps_serving(upgraded, change):  # noqa: F811
     u = upgraded()
     relay_upgrades(u.program, change)
     load = Load(clients=1, streams=1)
     try:
-        assert f"The running aegislb is older than 0.7.0 {NEEDS_RESTART}" in u.balancer.ask("upgrade")
+        assert f"The running aegislb is older than 0.8.0 {NEEDS_RESTART}" in u.balancer.ask("upgrade")
         served = load.served
         wait_until(lambda: load.served > served, what="another client")
     finally:
@@ -33,8 +33,8 @@ def test_a_predecessor_before_0_7_0_is_refused_and_keeps_serving(upgraded, chang
     assert not load.failed and load.streamed == [True] and u.pid() == u.pids[0]
 
 
-@pytest.mark.parametrize("change", ["unversioned", "0.7.0", "0.10.0+g1a2b3c4d"])
-def test_a_predecessor_from_0_7_0_on_is_replaced(upgraded, change):  # noqa: F811
+@pytest.mark.parametrize("change", ["0.8.0", "0.10.0+g1a2b3c4d"])
+def test_a_predecessor_from_the_previous_release_on_is_replaced(upgraded, change):  # noqa: F811
     u = upgraded()
     relay_upgrades(u.program, change)
     u.upgrade()

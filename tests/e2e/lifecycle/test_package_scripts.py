@@ -35,7 +35,7 @@ def test_only_a_removal_stops_the_service(tmp_path, script, arguments, expected)
     assert [" ".join(action) for action in actions] == expected
 
 
-TOO_OLD = f"The running aegislb is older than 0.7.0 {NEEDS_RESTART}"
+TOO_OLD = f"The running aegislb is older than 0.8.0 {NEEDS_RESTART}"
 OLD_PROGRAMS = f"The running aegislb has the eBPF programs of an old release {NEEDS_RESTART}"
 # The stubs are shell functions, because `kill` is a builtin. The file `pid` has the service's main PID.
 FAILED_UPGRADE = """
@@ -59,7 +59,7 @@ def fail_upgrade(folder, why, by="command", check="exit 0", pid="7", restart="ec
     (folder / "default").write_text("NAME=My Site\n")  # valid for systemd, but not for a shell
     text = (DEBIAN / "postinst").read_text().replace("/run/systemd/system", str(folder))
     text = text.replace("/etc/default/aegislb", str(folder / "default"))
-    result = subprocess.run(["/bin/sh", "-c", FAILED_UPGRADE + text, "postinst", "configure", "0.6.0"], cwd=folder,
+    result = subprocess.run(["/bin/sh", "-c", FAILED_UPGRADE + text, "postinst", "configure", "0.7.0"], cwd=folder,
                             env={"PATH": str(folder), "WHY": why, "BY": by}, check=True, capture_output=True, text=True)
     return result.stderr, (folder / "tried").exists()
 

@@ -6,8 +6,7 @@
 
 enum { VERSION = 1 };
 
-#define SERVER_FORMAT "{s:s, s:s, s:[III], s:b, s:i, s:b, s:b, s:I, s:s, s:s}"
-#define OPTIONAL_FORMAT "{s:s, s:b, s:I, s:o}"
+#define SERVER_FORMAT "{s:s, s:s, s:[III], s:b, s:i, s:b, s:b, s:I, s:s, s:s, s:s, s:b, s:I, s:o}"
 
 static json_t *save_server(const struct outliers *all, const struct server *s)
 {
@@ -16,21 +15,18 @@ static json_t *save_server(const struct outliers *all, const struct server *s)
 	const struct outlier_status *o = &s->outlier;
 	char address[ADDR_TEXT_MAX];
 	const struct outlier_page *page = b ? &b->group.page : &(struct outlier_page){0};
-	json_t *entry = json_pack(SERVER_FORMAT, "backend", s->backend->conf->name, "address",
+	json_t *hosts = json_array();
+
+	for (size_t i = 0; i < OUTLIER_HOSTS && o->leavers.hosts[i] != 0; i++)
+		json_array_append_new(hosts, json_integer(o->leavers.hosts[i]));
+	return json_pack(SERVER_FORMAT, "backend", s->backend->conf->name, "address",
 		addr_format(&s->addr, address), "ejections",
 		(json_int_t)o->ejections[OUTLIER_ERRORS], (json_int_t)o->ejections[OUTLIER_SILENT],
 		(json_int_t)o->ejections[OUTLIER_SLOW], "ejected", o->state != OUTLIER_IN_SERVICE,
 		"cause", (int)o->cause, "serves_nobody", o->leavers.all, "tested",
 		w && w->state.is_confirmed, "since_us", (json_int_t)o->since.us, "evidence",
-		o->evidence, "host", page->host);
-	json_t *hosts = json_array();
-
-	for (size_t i = 0; i < OUTLIER_HOSTS && o->leavers.hosts[i] != 0; i++)
-		json_array_append_new(hosts, json_integer(o->leavers.hosts[i]));
-	json_object_update_new(
-		entry, json_pack(OPTIONAL_FORMAT, "path", page->path, "secure", page->is_secure,
-			       "host_id", (json_int_t)page->host_id, "leaving_hosts", hosts));
-	return entry;
+		o->evidence, "host", page->host, "path", page->path, "secure", page->is_secure,
+		"host_id", (json_int_t)page->host_id, "leaving_hosts", hosts);
 }
 
 json_t *outliers_save(const struct outliers *all)
@@ -58,32 +54,22 @@ static struct server *find_server(const struct backend *b, const char *address)
 	return NULL;
 }
 
-static void restore_page(const json_t *entry, struct outlier_page *page, struct outlier_leavers *l)
-{
-	const char *path = json_string_value(json_object_get(entry, "path"));
-	const json_t *hosts = json_object_get(entry, "leaving_hosts");
-
-	snprintf(page->path, sizeof(page->path), "%s", path ? path : "");
-	page->is_secure = json_is_true(json_object_get(entry, "secure"));
-	page->host_id = (uint32_t)json_integer_value(json_object_get(entry, "host_id"));
-	for (size_t i = 0; i < OUTLIER_HOSTS; i++)
-		l->hosts[i] = (uint32_t)json_integer_value(json_array_get(hosts, i));
-}
-
 static void restore_server(struct outliers *all, json_t *entry)
 {
-	const char *backend, *address, *evidence, *host;
-	int is_ejected, cause, serves_nobody, is_tested;
-	json_int_t counts[OUTLIER_CAUSES], since_us;
+	const char *backend, *address, *evidence, *host, *path;
+	int is_ejected, cause, serves_nobody, is_tested, is_secure;
+	json_int_t counts[OUTLIER_CAUSES], since_us, host_id;
 	struct outlier_server *state;
 	struct watched_backend *w;
 	struct server *s;
+	json_t *hosts;
 
 	if (json_unpack(entry, SERVER_FORMAT, "backend", &backend, "address", &address, "ejections",
 		    &counts[OUTLIER_ERRORS], &counts[OUTLIER_SILENT], &counts[OUTLIER_SLOW],
 		    "ejected", &is_ejected, "cause", &cause, "serves_nobody", &serves_nobody,
 		    "tested", &is_tested, "since_us", &since_us, "evidence", &evidence, "host",
-		    &host) != 0 ||
+		    &host, "path", &path, "secure", &is_secure, "host_id", &host_id,
+		    "leaving_hosts", &hosts) != 0 ||
 		cause < 0 || cause >= OUTLIER_CAUSES)
 		return;
 	s = find_server(servers_find_backend(all->deps.servers, backend), address);
@@ -101,7 +87,12 @@ static void restore_server(struct outliers *all, json_t *entry)
 	state->status.since.us = (uint64_t)since_us;
 	snprintf(state->status.evidence, sizeof(state->status.evidence), "%s", evidence);
 	snprintf(w->group.page.host, sizeof(w->group.page.host), "%s", host);
-	restore_page(entry, &w->group.page, &state->status.leavers);
+	snprintf(w->group.page.path, sizeof(w->group.page.path), "%s", path);
+	w->group.page.is_secure = is_secure;
+	w->group.page.host_id = (uint32_t)host_id;
+	for (size_t i = 0; i < OUTLIER_HOSTS; i++)
+		state->status.leavers.hosts[i] =
+			(uint32_t)json_integer_value(json_array_get(hosts, i));
 	outlier_resume(&w->group, state, is_tested, mono_now());
 	servers_set_outlier(all->deps.servers, s, &state->status);
 	outliers_step_soon(w);

@@ -2,8 +2,8 @@
 
 Usage: handoff_relay.py CHANGE PROGRAM [ARGUMENT...]
 
-CHANGE is "unversioned" for the handoff of 0.7.0, "old state" for that of an earlier release, "old programs" for eBPF
-programs that do not know the addresses of bridges, or the version that the predecessor is to state.
+CHANGE is "unversioned" for the handoff of a release before 0.8.0, "old programs" for eBPF programs that do not know
+the addresses of bridges, or the version that the predecessor is to state.
 """
 
 import json
@@ -25,10 +25,6 @@ def edit(change: str, message: dict, fds: list[int]) -> bool:
     elif message["type"] == "hello":
         message["version"] = change
         return change[0].isdigit()
-    elif message["type"] == "state" and change == "old state":
-        state = json.loads(os.pread(fds[0], os.fstat(fds[0]).st_size, 0))
-        del state["ended"]["keeper_busy"]
-        os.ftruncate(fds[0], os.pwrite(fds[0], json.dumps(state).encode(), 0))
     return True
 
 

@@ -59,7 +59,7 @@ size_t elect_encode_record(struct elect *e, uint8_t *out)
 		wire_put_u8(&w, FITNESS_VERSION);
 		wire_put_u8(&w, self->passed);
 		wire_put_u8(&w, self->defects);
-		wire_put_u8(&w, (uint8_t)self->priority);
+		wire_put_u8(&w, (uint8_t)self->priority); /* 0.8.0 reads it here */
 	}
 	BUG_ON(w.failed);
 	return wire_written(&w);
@@ -91,14 +91,13 @@ static void decode_claims(struct elect *e, struct node *n, struct wire_reader *r
 	}
 }
 
-/* The priority here replaces that of the header, which 0.7.0 sets to 0 if the node has a defect. */
 static void decode_fitness(struct node *n, struct wire_reader *r)
 {
 	if (r->failed || wire_left(r) < FITNESS_BYTES || wire_u8(r) != FITNESS_VERSION)
 		return;
 	n->passed = wire_u8(r);
 	n->defects = wire_u8(r);
-	n->priority = wire_u8(r);
+	wire_u8(r); /* repeats the header's priority */
 }
 
 /* Returns false if the record is malformed. An outdated record is skipped without error. */

@@ -13,7 +13,7 @@ enum announced_listener_flag {
 	ANNOUNCED_PROXY = 2,	     /* accepts PROXY headers */
 	ANNOUNCED_HOSTS = 4,	     /* routes HTTP by host, and lists all of its hosts */
 	ANNOUNCED_ACME = 8,	     /* responds to the cluster's ACME challenges */
-	ANNOUNCED_RESTRICTIONS = 16, /* its hosts have the flags from ANNOUNCED_AUTH on */
+	ANNOUNCED_RESTRICTIONS = 16, /* set with ANNOUNCED_HOSTS, because 0.8.0 needs it */
 	/* The node's health checks prove that they are a member's. Without this flag, 0.7.0 lets a
 	 * User-Agent pass its maintenance pages. */
 	ANNOUNCED_MARKS_CHECKS = 32,

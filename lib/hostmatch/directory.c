@@ -68,7 +68,6 @@ unsigned directory_add(struct directory *d, const struct announced_listener *l)
 	bit = UINT64_C(1) << d->n_tags;
 	d->tags |= bit;
 	d->acme |= l->flags & ANNOUNCED_ACME ? bit : 0;
-	d->comparable |= l->flags & ANNOUNCED_RESTRICTIONS ? bit : 0;
 	while (announcement_next_host(&r, &h))
 		add_host(d, &h, bit);
 	return d->n_tags++;

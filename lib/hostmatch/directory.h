@@ -21,7 +21,6 @@ struct directory {
 	uint64_t tags;	     /* all listeners */
 	uint64_t acme;	     /* the listeners that respond to challenges */
 	uint64_t incomplete; /* listeners that cannot serve all that the others can */
-	uint64_t comparable; /* listeners that announce restrictions */
 	struct directory_restricted *restricted;
 	/* private */
 	struct arena *arena;

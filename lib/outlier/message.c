@@ -4,7 +4,7 @@
 
 enum { VERSION = 1 };
 enum { WANTS_LEASE = 1, WANTS_TEST = 2, IS_CONFIRMED = 4, IS_SECURE = 8 };
-enum { GRANTS_LEASE = 1, IS_BROKEN = 2, HAS_TOTALS = 16 /* 0.7.0 requires it */ };
+enum { GRANTS_LEASE = 1, IS_BROKEN = 2 };
 
 static void put_name(struct wire_writer *w, const char *name)
 {
@@ -56,15 +56,13 @@ bool outlier_query_read(struct span message, struct outlier_query *ret)
 	read_name(&r, ret->pattern, sizeof(ret->pattern));
 	ret->page = (struct outlier_page){.is_secure = flags & IS_SECURE};
 	read_name(&r, ret->page.host, sizeof(ret->page.host));
-	if (wire_left(&r) > 0)
-		read_name(&r, ret->page.path, sizeof(ret->page.path));
+	read_name(&r, ret->page.path, sizeof(ret->page.path));
 	return version == VERSION && !r.failed && (!ret->page.path[0] || ret->page.path[0] == '/');
 }
 
 void outlier_reply_write(struct wire_writer *w, const struct outlier_reply *r)
 {
-	unsigned flags =
-		(r->grants_lease ? GRANTS_LEASE : 0) | (r->is_broken ? IS_BROKEN : 0) | HAS_TOTALS;
+	unsigned flags = (r->grants_lease ? GRANTS_LEASE : 0) | (r->is_broken ? IS_BROKEN : 0);
 
 	wire_put_u8(w, VERSION);
 	wire_put_u8(w, (uint8_t)flags);
@@ -76,7 +74,7 @@ void outlier_reply_write(struct wire_writer *w, const struct outlier_reply *r)
 	wire_put_u16(w, r->in_service);
 	wire_put_u16(w, r->status);
 	wire_put_u32(w, r->page);
-	wire_put_u8(w, 0); /* reserved, as are the flags 4 and 8 */
+	wire_put_u8(w, 0); /* reserved, as are the flags 4, 8 and 16 */
 	for (size_t i = 0; i < OUTLIER_SHARED_COUNTS; i++)
 		wire_put_u32(w, r->totals[i]);
 }

@@ -64,7 +64,7 @@ int hop_header_parse(struct span bytes, struct hop_header *ret)
 	if (bytes.n < HOP_FIXED_BYTES)
 		return 0;
 	/* The fixed part ends with the number of limits and the length of the name. */
-	if (bytes.p[HOP_FIXED_BYTES - 2] > HOP_LIMITS_MAX || !(bytes.p[1] & HOP_HAS_TERMS))
+	if (bytes.p[HOP_FIXED_BYTES - 2] > HOP_LIMITS_MAX)
 		return -1;
 	size = HOP_FIXED_BYTES + 8u * bytes.p[HOP_FIXED_BYTES - 2] + bytes.p[HOP_FIXED_BYTES - 1];
 	size += HOP_TERMS_BYTES;

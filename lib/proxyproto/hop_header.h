@@ -14,7 +14,7 @@ enum hop_flag {
 	HOP_NEW_CONNECTION = 2, /* the receiver has not admitted the client's connection yet */
 	HOP_OFFERS_QUIC = 4,	/* the sender's listener serves HTTP/3 */
 	HOP_LAST_RESORT = 8, /* no other node is left, so the receiver retries and reports errors */
-	HOP_HAS_TERMS = 16,  /* always set: struct hop_terms follows */
+	HOP_HAS_TERMS = 16,  /* always set, because 0.8.0 refuses a header without it */
 	/* With HOP_LAST_RESORT: a request that waits for a restart is declined once another node can serve
 	 * it. Only for a route with ANNOUNCED_WAITS. */
 	HOP_MAY_RETURN = 32,

@@ -91,9 +91,8 @@ static inline void cluster_kinds_must_not_overlap(uint16_t key, uint8_t kind)
 
 /* Bits (u32) by which a node announces a capability or a state. */
 enum cluster_flag {
-	CLUSTER_FLAG_SIGNS_PROXY = 1,  /* every PROXY header that it sends to a member is signed */
-	CLUSTER_FLAG_REMOVED = 2,      /* the node left by the `leave` command, not by a stop */
-	CLUSTER_FLAG_MAINTENANCE = 64, /* always set, because 0.7.0 warns without it */
+	CLUSTER_FLAG_SIGNS_PROXY = 1, /* every PROXY header that it sends to a member is signed */
+	CLUSTER_FLAG_REMOVED = 2,     /* the node left by the `leave` command, not by a stop */
 	CLUSTER_FLAG_SHARED_SECTIONS =
 		128, /* the node offers its sections although it has `shared` */
 };

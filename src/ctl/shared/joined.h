@@ -1,5 +1,5 @@
-/* Turns the text of several configuration files into one file that means the same, so that a release
- * without @include in shared files can load it (doc/internals/protocol.md#included-files). */
+/* Turns the text of several configuration files into one file that means the same, because the daemon
+ * refuses @include in a revision (doc/internals/protocol.md#included-files). */
 #ifndef CTL_SHARED_JOINED_H
 #define CTL_SHARED_JOINED_H
 

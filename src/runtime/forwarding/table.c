@@ -123,7 +123,7 @@ static void add_listener(
 	uint64_t outer_access;
 	struct span outer;
 
-	wire_u8(&r); /* FORWARDING_READS_TERMS */
+	wire_u8(&r); /* reserved */
 	barred = read_vips(b->arena, &r);
 	if (r.failed)
 		return;

@@ -17,9 +17,6 @@ enum {
 	FORWARDING_NO_POOL = UINT16_MAX,
 };
 
-/* The flags in ANNOUNCED_PART_FORWARDING. This one is always set; only 0.7.0 reads it. */
-enum { FORWARDING_READS_TERMS = 1 };
-
 /* The flags in ANNOUNCED_PART_PASSTHROUGH: of the listener, a backend, a server and a route. */
 enum { PASSTHROUGH_OPAQUE = 1 }; /* the SNI name alone does not decide where a client goes */
 enum { PASSTHROUGH_SENDS_PROXY = 1 };

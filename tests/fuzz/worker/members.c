@@ -50,7 +50,7 @@ static void put_forwarding(struct wire_writer *parts)
 	wire_put_u64(&w, members_key.id);
 	wire_put_u8(&w, 1);
 	put_vip(&w);
-	wire_put_u8(&w, FORWARDING_READS_TERMS);
+	wire_put_u8(&w, 1); /* reserved */
 	wire_put_u8(&w, 0); /* no VIP is barred */
 	announcement_put_part(parts, ANNOUNCED_PART_FORWARDING, written(&w));
 }

@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 enum {
-	KNOWS_PREFLIGHTS = 1, /* the question; without it, 0.7.0 omits refused preflights */
 	REFRESH_MS = 2000,
 	SPENT_TRAPS = 16,
 	SPENT_TRAP_MS = 5000,
@@ -244,8 +243,6 @@ static void update_peers(struct failures *f)
 
 static void start_query(struct failures *f)
 {
-	const uint8_t question = KNOWS_PREFLIGHTS;
-
 	while (!list_is_empty(&f->waiting_for_next)) {
 		struct list *waiter = f->waiting_for_next.next;
 
@@ -254,7 +251,7 @@ static void start_query(struct failures *f)
 	}
 	f->table.generation = f->deps.process->generation->number;
 	f->is_running = true;
-	inquiry_start(f->inquiry, span_of(&question, 1));
+	inquiry_start(f->inquiry, span_str(""));
 }
 
 static void finish_query(void *arg)

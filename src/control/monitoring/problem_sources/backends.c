@@ -181,8 +181,7 @@ PROBLEM_KIND(files_unconfined, PROBLEM_NOTICE,
 	"The process that serves [static files](static-files.md) runs without Landlock, so a bug "
 	"in it could expose any file that aegislb's user may read.",
 	"Use Linux 5.13 or later. If the boot option `lsm=` is set, or the kernel is Proxmox's, "
-	"add `landlock` to that option. After an upgrade from 0.6.0, restart the service once, "
-	"because the older systemd unit forbids Landlock.");
+	"add `landlock` to that option.");
 PROBLEM_KIND(checks_blocked, PROBLEM_WARNING, "This node cannot start health checks.",
 	"Check `LimitNOFILE=`, local ports and the firewall.");
 

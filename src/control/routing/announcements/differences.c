@@ -50,7 +50,7 @@ static void compare_flags(struct comparison *c, const struct directory_restricte
 	static const char *const names[] = {"authentication", "an allow list",
 		"partial authentication", "a partial allow list", "mutual TLS"};
 	const struct snapshot_directory *d = c->snapshot->directory;
-	uint64_t serving = *r->serving & d->hosts->comparable;
+	uint64_t serving = *r->serving;
 
 	for (size_t k = 0; k < sizeof(names) / sizeof(names[0]); k++)
 		for (uint64_t with = serving & r->with[k]; with; with &= with - 1) {

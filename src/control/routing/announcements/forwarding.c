@@ -144,7 +144,7 @@ static void put_forwarding(const struct announcements_deps *deps, const struct c
 	for (size_t i = 0; i < keys.n; i++)
 		wire_put_u64(w, keys.all[i].id);
 	put_vips(w, deps->process->config, true, true);
-	wire_put_u8(w, FORWARDING_READS_TERMS);
+	wire_put_u8(w, 1); /* reserved */
 	put_vips(w, deps->process->config, deps->are_vips_barred(deps->arg),
 		deps->is_anycast_barred(deps->arg));
 	if (l->outer)
@@ -430,7 +430,7 @@ static void report_sticky(
 			"nodes "
 			"loses its server: %s",
 			b->conf->name,
-			is_on ? "upgrade that node, or turn on its cluster.forward"
+			is_on ? "turn on cluster.forward on that node"
 			      : "turn on cluster.forward on this node");
 }
 

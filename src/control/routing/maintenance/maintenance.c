@@ -142,7 +142,6 @@ struct maintenance *maintenance_new(const struct maintenance_deps *deps)
 		return NULL;
 	}
 	cluster_subscribe(deps->cluster, &m->subscriber, &hooks, m);
-	cluster_set_flag(deps->cluster, CLUSTER_FLAG_MAINTENANCE, true);
 	publish(m);
 	return m;
 }

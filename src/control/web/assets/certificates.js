@@ -19,7 +19,7 @@ const renewal = ({acme}) => !acme ? "from file" : joined(`ACME ${acme.state}${ac
 const renewalDetail = ({acme, file}) => !acme ? file : joined(acme.failures > 0 && plural(acme.failures, "failure"),
     acme.last_error && `last error: ${acme.last_error}`, acme.storage_error && `cannot be saved: ${acme.storage_error}`);
 
-// A node that runs an earlier release reports no certificates.
+// A node's report is missing if the node is dead, or if the report has not arrived yet.
 function unreported(data) {
     const nodes = nodesBehind(data).filter(node => !data.certs.some(cert => (cert.nodes || []).includes(node)));
     return nodes.length > 0 ? `no report from ${nodes.join(", ")}` : "";

@@ -177,19 +177,3 @@ Test(ranking, in_a_handover_a_healthy_node_outranks_a_preferred_one_with_a_defec
 	cr_expect_eq(world_owner(&w, 0), (int)(3 - owner));
 	cr_expect_eq(w.nodes[0].drops[0], 1, "the VIP went through the preferred node");
 }
-
-/* The record of 0.7.0 has a priority of 0 and the flag 8 in its header if the node has a defect. */
-Test(ranking, the_checks_after_the_entries_override_the_header_of_the_record)
-{
-	enum { FLAGS = 1, PRIORITY = 3 };
-	struct world_node *n = &w.nodes[1];
-
-	boot(2);
-	set(1, ELECT_CHECK_DESCRIPTORS);
-	world_run(&w, SETTLE_MS);
-	cr_expect_eq(n->record[PRIORITY], ELECT_PRIORITY_FULL);
-	n->record[PRIORITY] = 0;
-	n->record[FLAGS] |= 8;
-	elect_record(w.nodes[0].e, w.now, world_id(1), span_of(n->record, n->record_n));
-	cr_expect_eq(elect_defects(w.nodes[0].e, world_id(1)), ELECT_CHECK_DESCRIPTORS);
-}

@@ -4,8 +4,8 @@
 #include <string.h>
 
 /* A lease, a passed test, one server in service, and the test's status and page. The totals follow. */
-static const uint8_t head[] = {1, 1 | 16, 0, 0, 0, 0, 0, 0, 0, 9, 0, 2, 1, 0, 0, 0, 40, 0, 0, 0, 3,
-	0, 1, 0, 200, 0, 0, 0, 7, 0};
+static const uint8_t head[] = {1, 1, 0, 0, 0, 0, 0, 0, 0, 9, 0, 2, 1, 0, 0, 0, 40, 0, 0, 0, 3, 0, 1,
+	0, 200, 0, 0, 0, 7, 0};
 
 Test(outlier_message, a_reply_has_the_documented_layout_and_needs_its_totals)
 {
@@ -54,8 +54,9 @@ Test(outlier_message, a_query_names_its_page)
 	cr_assert_str_eq(q.page.host, "shop.test");
 	cr_assert_str_eq(q.page.path, "/cart");
 	cr_assert(q.page.is_secure);
-	cr_assert(outlier_query_read(span_of(bytes, write_query(bytes, "") - 1), &q));
-	cr_assert_str_empty(q.page.path, "0.7.0 sends no path");
+	cr_assert(outlier_query_read(span_of(bytes, write_query(bytes, "")), &q));
+	cr_assert_str_empty(q.page.path);
+	cr_assert_not(outlier_query_read(span_of(bytes, write_query(bytes, "") - 1), &q));
 }
 
 Test(outlier_message, a_path_that_would_break_the_request_is_refused)

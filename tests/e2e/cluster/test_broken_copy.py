@@ -76,7 +76,7 @@ def test_visitors_move_in_a_pair_with_the_latest_release(pair, released):
     pair.nodes[released].program = str(release.built_tree() / "aegislb")
     owner, standby = warm_up(pair)
     owner.mood.fault = "errors"
-    with visitors(pair, paths=("/", "/page", "/logo.png" if released else "/page")):
+    with visitors(pair, paths=("/", "/page", "/logo.png")):
         wait_until(lambda: standby.mood.requests, 30, "a visitor at the other copy")
     owner.mood.fault = None
     wait_until(lambda: pair.get().result == owner.name, 30, "the return")

@@ -4,10 +4,12 @@ import os
 import re
 import signal
 import time
+from pathlib import Path
 
 import pytest
 
 from harness import release
+from harness.actors import AEGISLB
 from harness.lab import SLOW, wait_until
 from harness.labs.cluster.forward_lab import A, B, C, PORTS, applications, forward_labs, route
 from harness.peers.moody_server import PATIENCE_S, Mood, traffic
@@ -155,10 +157,13 @@ def test_ejection_survives_the_drain_of_one_of_two_siblings(labs):
         time.sleep(0.5)
 
 
-@pytest.mark.parametrize("layout", ["pair", "tiers"])
-def test_ejection_survives_a_hot_upgrade(labs, layout):
-    lab = labs(layout).start()
+@pytest.mark.parametrize("layout, starts_released", [("pair", True), ("tiers", False)])
+def test_ejection_survives_a_hot_upgrade(labs, layout, starts_released):
+    lab, current = labs(layout), Path(AEGISLB).parent
     bad, good = lab.nodes
+    bad.program = str(release.install(release.built_tree() if starts_released else current, bad.folder))
+    lab.start()
+    release.install(current, bad.folder)
     bad.mood.fault = "errors"
     with visitors(lab):
         await_log(bad, "a/local is ejected")

@@ -5,7 +5,6 @@ import http.client
 
 import pytest
 
-from harness import release
 from harness.lab import inside, wait_until
 from harness.labs.access.doors_lab import BOB
 from harness.labs.access.guards_lab import AUTH, DOMAIN, Client, Sites
@@ -22,12 +21,10 @@ def labs(towns, authority):
         yield make
 
 
-def start_with(lab, *files, released=()):
+def start_with(lab, *files):
     write_users(lab.town.folder, "bob", password="secret")
-    for i, (node, entries) in enumerate(zip(lab.nodes, files)):
+    for node, entries in zip(lab.nodes, files):
         node.changes["routes"] = routes(*entries).replace("USERS", str(lab.town.folder / "users"))
-        if i in released:
-            node.program = str(release.built_tree() / "aegislb")
     return lab.start()
 
 
@@ -42,10 +39,9 @@ def test_a_member_forwards_to_a_starred_route(labs):
     assert results(lab, C, "/api/x") == [401, lab.nodes[1].name]
 
 
-@pytest.mark.parametrize("released", [(), (0,), (1,)], ids=["current", "released_owner", "released_standby"])
-def test_nodes_with_one_file_serve_their_starred_routes(labs, released):
+def test_nodes_with_one_file_serve_their_starred_routes(labs):
     file = [route(A, f'allow = "10.0.0.0/8"; paths = ({{ {ADMIN} {PASSWORD} allow = "{CLIENT}"; }});')]
-    lab = start_with(labs(), file, file, released=released)
+    lab = start_with(labs(), file, file)
     assert results(lab, A, "/admin/x") == [401, "lb-01"]
 
 

@@ -182,13 +182,13 @@ def test_visitor_with_a_sticky_cookie_stays(labs):
 
 @pytest.mark.parametrize("released", ["balancer", "failing", "partner"])
 def test_cluster_with_the_latest_release(labs, released):
-    """Only a new node behind a new balancer asks. Every node still forwards to one that is marked as down."""
+    """The failing node asks its client to reconnect, and its partner still forwards to it for another host."""
     lab = labs()
     bad, good = lab.nodes
     dict(balancer=lab.balancer, failing=bad, partner=good)[released].program = str(release.built_tree() / "aegislb")
     bad.mood.spared = (B,)
     with start(lab).connect_to(bad) as connection:
         break_down(lab, bad)
-        assert is_retired(connection) or released != "partner"
+        assert is_retired(connection)
     lab.stop_application(good, B)
     assert lab.get(A).result == good.name and lab.get(A, host=B).result == bad.name

@@ -17,27 +17,21 @@ PARTS = {"files": 1, "corpus": 1, "manual": 4}  # the manual takes too long for 
 
 # The examples of redirect.path and redirect.status are completed to a route for every path, which really loops.
 LOOP = re.compile(r"redirect = {\n(status = 302; )?path = ")
-# NEWS announces both: a route to the dashboard is private, and a login's headers are removed on every route.
-ANNOUNCED = re.compile(r"(?m)^  (status   certain addresses: .*|removes  the client's X-Auth-Request-User, .*"
-                       r"|headers  request_remove X-Auth-Request-User)\n")
 
 
 def result_of(program, file, query):
     result = examples.run(program, file, "--explain", query)
-    return result.returncode, ANNOUNCED.sub("", result.stdout)
+    return result.returncode, result.stdout
 
 
 def warned_keys(result):
-    # NEWS announces the new name of this warning.
-    return set(re.findall(r"warning: \S+ (\S+)", result.stderr.replace("open door", "unprotected route")))
+    return set(re.findall(r"warning: \S+ (\S+)", result.stderr))
 
 
 @pytest.mark.parametrize("source, part", [(source, part) for source in SOURCES for part in range(PARTS[source])])
 def test_explain_prints_the_same(source, part, tmp_path):
     tree, samples, compared = release.built_tree(), examples.sample_files(tmp_path), 0
     texts = SOURCES[source](tree)[part::PARTS[source]]
-    if source == "corpus":  # some seeds have an undocumented key, which NEWS says to rename
-        texts = [[text.replace(" within =", " per =")] for text, in texts]
     with tempfile.TemporaryDirectory() as root:  # tmp_path can be too long for a socket
         for file in examples.loadable(tree / "aegislb", texts, Path(root), samples):
             text = file.read_text(errors="replace")

@@ -54,14 +54,13 @@ def test_a_download_survives_a_hot_upgrade(node):
     await_exit(*old)
 
 
-def test_the_latest_release_is_upgraded_and_then_gets_a_folder(node):
+def test_a_download_survives_the_upgrade_from_the_latest_release(node):
     node.install(release.built_tree())
-    node.start(routes="").install()
-    await_exit(node.upgrade())
-    node.reload(routes=route(node.www))
-    with node.download():
-        node.upgrade()
-    assert node.get() == "hello"
+    with node.start().download():
+        node.install()
+        old = node.upgrade()
+        assert node.get() == "hello"
+    await_exit(old)
 
 
 def test_a_download_survives_sigterm_to_all_processes(node):

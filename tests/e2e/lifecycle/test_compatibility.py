@@ -498,6 +498,7 @@ def test_outputs_keep_every_metric_column_key_and_field(node, released):
     old, new = (collect_outputs(node, program) for program in (released / "aegislb", AEGISLB))
     for output in ("show traffic json", "/api/v1/traffic"):
         old[output].discard(".missing[]")  # only until the peer's totals arrive
+    old["show routes json"].remove("[].left_out")  # NEWS announces that it is gone
     for output, names in old.items():
         assert len(names) > 1, f"{output} is empty in the release"
         if isinstance(names, list):

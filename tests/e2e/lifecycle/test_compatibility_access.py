@@ -1,8 +1,6 @@
 """An upgrade admits no further request without credentials.
 
 Two versions run one after the other, with the same generated sites, Docker labels and state directory.
-The one exception is a path that ends with /*, which a release could leave without requests. It takes effect as written,
-and keeps the logins and address lists of its host.
 """
 
 import json
@@ -18,7 +16,7 @@ from harness.actors import AEGISLB
 from harness.cases.labels_generator import OTHER, generate_containers, generate_discovery
 from harness.cases.sites_generator import ADMINS, REQUESTS, A, B, generate, sites_of, visitor
 from harness.lab import wait_until
-from harness.labs.access.doors_lab import INSIDER, STRANGER, DoorsLab, doors_in, paths
+from harness.labs.access.doors_lab import DoorsLab, doors_in, paths
 from harness.labs.dashboard_lab import write_users
 from harness.labs.discovery_lab import NO_DNS
 from harness.labs.mtls_lab import Daemon
@@ -27,19 +25,16 @@ from harness.peers.docker_mock import Docker
 CASES = 6
 
 
-def generate_file(rng, lab, docker, program, stars):
-    """Returns a configuration that `program` accepts, and its routes. `docker` may be None."""
+def generate_file(rng, lab, docker, program):
+    """Returns a configuration that `program` accepts."""
     for _ in range(200):
-        routes = generate(rng, stars)
-        if stars and not any(route.path.endswith("*") for route in routes):
-            continue
-        discovery = generate_discovery(rng, docker) if docker else ""
+        routes, discovery = generate(rng), generate_discovery(rng, docker)
         text = lab.text(*(site.removesuffix(paths()) for site in sites_of(routes)), top=f"""{NO_DNS} {discovery}
             backends = ({{ name = "app"; APP }}); middleware = ({{ name = "staff"; PASSWORD }});""")
         lab.daemon.write(text)
         checked = subprocess.run([program, "-c", "-f", lab.daemon.conf], capture_output=True, text=True)
         if checked.returncode == 0:
-            return text, routes
+            return text
     pytest.fail(checked.stderr)
 
 
@@ -54,18 +49,7 @@ def observe(lab, program, text, requests):
         return [lab.visit(**request) for request in requests]
 
 
-def is_starred_as_written(routes, has_containers, before, after):
-    line = after.seen.get("x-line")
-    if not line:
-        return False
-    route = routes[int(line) - 3]
-    parts = [route, route.site or route]
-    may_serve = has_containers or before.status == 404 or any(part.is_public or part.guard for part in parts) or any(
-        other.guard == "BLOCK" or (other.guard and other.hosts != route.hosts) for other in routes)
-    return may_serve and any(part.path.endswith("*") for part in parts)
-
-
-def newly_admitted(folder, seed, old, new, stars=False):
+def newly_admitted(folder, seed, old, new):
     """Describes each case in which a request reaches a server only with the program `new`."""
     rng, reached, found = random.Random(seed), set(), []
     with DoorsLab(folder, start=False) as lab:
@@ -74,48 +58,34 @@ def newly_admitted(folder, seed, old, new, stars=False):
         for case in range(CASES):
             lab.daemon = Daemon(folder, str(case))
             generate_containers(rng, docker, lab.api.port)
-            text, routes = generate_file(rng, lab, None if stars and case % 2 else docker, old, stars)
+            text = generate_file(rng, lab, docker, old)
             requests = [request | {"host": rng.choice([A, B, OTHER]), "tls": rng.random() < 0.7}
                         for request in rng.sample(REQUESTS, 60)]
-            if stars:
-                requests = [request | {"client": rng.choice([STRANGER, INSIDER])} for request in requests]
             before, after = (observe(lab, program, text, requests) for program in (old, new))
             reached |= {response.seen.get("application") for response in after}
             if admitted := [f"{a.status}, then {b.seen['application']}: {request}"
-                            for request, a, b in zip(requests, before, after)
-                            if b.seen and not a.seen and not is_starred_as_written(routes, "discovery" in text, a, b)]:
+                            for request, a, b in zip(requests, before, after) if b.seen and not a.seen]:
                 labels = [f"{c['Status']}: {c['Labels']}" for c in docker.containers.values()]
                 found.append("\n".join([*admitted[:3], *labels, text]))
     assert None in reached and len(reached) > 1
     return found
 
 
-@pytest.mark.parametrize("stars", [False, True], ids=["plain", "starred"])
 @pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 2))))
-def test_an_upgrade_admits_no_further_request(network, tmp_path, seed, stars):
-    found = newly_admitted(tmp_path, seed, release.built_tree() / "aegislb", AEGISLB, stars)
+def test_an_upgrade_admits_no_further_request(network, tmp_path, seed):
+    found = newly_admitted(tmp_path, seed, release.built_tree() / "aegislb", AEGISLB)
     assert not found, "\n\n".join(found)
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 1))))
-def test_a_file_with_starred_paths_still_loads(tmp_path, seed):
-    rng = random.Random(seed)
-    with DoorsLab(tmp_path, start=False) as lab:
-        for _ in range(20):
-            text, _ = generate_file(rng, lab, None, release.built_tree() / "aegislb", stars=True)
-            checked = lab.run("-c")
-            assert checked.returncode == 0, checked.stderr + text
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 4))))
-def test_inheritance_changes_no_file_that_loaded_without_a_warning(network, tmp_path, seed):
-    """A file that 0.8.0 refuses must be refused, or must let no stranger past a rule of its host."""
-    rng, old, compared = random.Random(seed), release.built_tree("c0dfb828") / "aegislb", 0
+@pytest.mark.parametrize("seed, files", [(0, 2), *(
+    pytest.param(seed, 10, marks=pytest.mark.long) for seed in range(1, int(os.environ.get("AEGISLB_SEEDS", 4)) + 1))])
+def test_inheritance_changes_no_file_that_loaded_without_a_warning(network, tmp_path, seed, files):
+    """A file that the release refuses must be refused, or must let no stranger past a rule of its host."""
+    rng, old, compared = random.Random(seed), release.built_tree() / "aegislb", 0
     (tmp_path / "admins").mkdir()
     write_users(tmp_path / "admins", "ann", password="secret")
     with DoorsLab(tmp_path, start=False) as lab:
-        while compared < 10:
+        while compared < files:
             routes = generate(rng, guards=[ADMINS, 'allow = "198.51.100.0/24";'])
             for route in routes:
                 route.action = rng.choice(["", "", 'backend = "api";'])

@@ -112,6 +112,8 @@ READS = """\
 show failures aegisagent.ai
 show shared web
 get weight web/a
+get chain aegisagent.ai
+get chain other.test
 show servers state web
 show servers state none
 show stat web 4 -1
@@ -138,8 +140,7 @@ VARIABLE = [r"\d{4}-\d\d-\d\dT[\d:.]+Z", r"\d\d/\w{3}/\d{4}:[\d:.]+", r"(?<![\d.
             r"(?<=pid )\d+", r"(?<=since_s=)\d+"]
 
 # For each command, a pattern for the lines that this version has corrected. Empty it after a release.
-CORRECTED = {"diagnose": r"listener sni, host unknown|(did not start|without) TLS.* on listener sni",
-             "show routes": r"everyone \(passthrough\)"}
+CORRECTED = {"show routes": r"\.left_out="}
 
 
 class ScriptedNode(Node):

@@ -6,6 +6,7 @@ test_compatibility_behavior.py compares single nodes.
 import pytest
 
 from harness import release
+from harness.lab import wait_until
 from harness.labs.cluster.forward_lab import A, B, Handler, applications, forward_labs, route, routes
 
 POSTS, API = 'match = { method = "POST"; };', 'path = "/api";'
@@ -62,14 +63,12 @@ def test_a_pair_forwards_as_the_release_does(towns, authority, version):
 
 
 @pytest.mark.parametrize("released", [0, 1], ids=["owner", "standby"])
-def test_spread_leaves_out_a_node_of_the_release(towns, authority, released):
-    """That node would count limits of its own. It still stands in, so the access rules compare as equal."""
-    keys = 'deny = ["192.0.2.1"]; rate_limit = { requests = 99; per = "1h"; };'
+def test_requests_are_spread_over_both_versions(towns, authority, released):
+    keys = 'deny = ["192.0.2.1"]; rate_limit = { requests = 9999; per = "1h"; }; spread = true;'
     with forward_labs(towns, authority) as make:
-        lab = make(quic="", routes=route(A, keys + "spread = true;"))
+        lab = make(quic="", routes=route(A, keys))
         lab.nodes[released].program = str(release.built_tree() / "aegislb")
-        lab.nodes[released].changes["routes"] = route(A, keys)
         lab.start()
-        assert {lab.get().result for _ in range(6)} == {"lb-01"}
+        wait_until(lambda: {lab.get().result for _ in range(6)} == {"lb-01", "lb-02"}, 30, "both copies to serve")
         lab.stop_application(lab.nodes[0], A)
         assert {lab.get().result for _ in range(6)} == {"lb-02"}

@@ -168,22 +168,27 @@ def test_only_a_certificate_that_visitors_get_is_a_fault_and_differing_rules_are
     assert faults(balancer) == []
 
 
-def test_the_rules_of_the_latest_release_are_unknown(lab, tmp_path):
-    balancer, (old, new) = lab.balancers[0], lab.nodes
-    old.program = str(release.install(release.built_tree(), old.folder))
+@pytest.mark.parametrize("released", ["lb-01", "aegis-01"])
+def test_reports_are_exchanged_with_the_latest_release(lab, released):
+    balancer, = lab.balancers
+    lab.town.nodes[released].program = str(release.built_tree() / "aegislb")
+    tls = files(certificate(lab, "host", HOST, 60), certificate(lab, "wiki", WIKI, 60))
     for node in lab.nodes:
-        node.changes["tls"] = files(certificate(lab, "host", HOST, 60), certificate(lab, "wiki", WIKI, 60))
-    lab.start(old)
-    wait_until(lambda: "aegis-01 has not reported" in balancer.ask("show certs"), 30, "the announcement")
+        node.changes["tls"] = tls
+    lab.start()
+    wait_until(lambda: [cert["nodes"] for cert in balancer.certs()] == 2 * [["aegis-01", "aegis-02"]], 30, "reports")
+    wait_until(lambda: f"# {WIKI}: login; by the routes of aegis-01, aegis-02\n#   except /api: everyone\n"
+               in access(balancer), 30, "the rules")
+    assert faults(balancer) == []
+
+
+def test_the_rules_of_a_server_without_a_report_are_unknown(lab):
+    """A node that has never joined is like any other server. It is up, because it has no health check."""
+    balancer, node = lab.balancers[0].start(), lab.nodes[1]
     assert f"# {HOST}: unknown (passthrough)\n" in access(balancer) and "everyone\n" not in access(balancer)
-    new.start()
+    node.start(tls=files(certificate(lab, "host", HOST, 60), certificate(lab, "wiki", WIKI, 60)))
     wait_until(lambda: f"# {WIKI}: login; by the routes of aegis-02\n#   except on aegis-01: unknown (passthrough)\n"
                in access(balancer), 30, "the report")
-    assert faults(balancer) == [] and show(old, "problems")["state"] == "ok"
-    with chromium(tmp_path) as browser:
-        browser.open(URL + "#certificates")
-        browser.wait("#view", "no report from aegis-01")
-        browser.wait("#summary", "Healthy")
 
 
 def test_nothing_looks_wrong_in_the_quickstart_until_something_is(site, tmp_path):

@@ -203,7 +203,7 @@ def test_the_latest_release_delivers_the_alert_and_does_not_end_it(pair):
     set_broken(lab, A, "/")
     visit_until(lambda: lab.get(A), lambda: alerts(lab), "the alert")
     repeat(lambda: lab.get(A), 5)
-    assert alerts(lab) == [("firing", "a")] and "host_broken" not in problems(standby)
+    assert alerts(lab) == [("firing", "a")] and "backend_failing" in problems(standby)
     set_broken(lab, A)
     visit_until(lambda: lab.get(A), lambda: alerts(lab) == [("firing", "a"), ("resolved", "a")], "the recovery")
 

@@ -7,6 +7,7 @@ import time
 
 import pytest
 
+from harness import release
 from harness.lab import SLOW, ip, wait_until
 from harness.labs import dashboard_lab
 from harness.labs.cluster.forward_lab import A, B, C, CLIENT, NODE_CONF, Handler, forward_labs, route, routes
@@ -94,6 +95,15 @@ def test_the_standby_names_the_slow_path_and_the_busy_client(labs, tmp_path):
         browser.wait("#view", "no reply from lb-02")
         assert browser.errors() == []
     assert "# lb-02 is down or did not reply" in owner.ask("show top")
+
+
+def test_rows_are_exchanged_with_the_latest_release(labs):
+    lab = labs()
+    lab.nodes[0].program = str(release.built_tree() / "aegislb")
+    for node in lab.start().nodes:
+        assert lab.get(A, f"/{node.name}", address=node.address).result == node.name
+    for node in lab.nodes:
+        assert counts(await_requests(node, 2)["requested"]) == {f"{A}/lb-01": 1, f"{A}/lb-02": 1}
 
 
 def test_a_page_that_clients_give_up_on_is_failing(labs):

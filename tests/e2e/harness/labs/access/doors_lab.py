@@ -48,8 +48,7 @@ def paths(*texts):
 
 
 def doors_in(output, mark):
-    # The compatibility tests also run 0.7.0, which says "open door".
-    found = re.findall(rf"(?m)^aegislb: {mark}\S+:(\d+): (?:unprotected route|open door): (.*)", output)
+    found = re.findall(rf"(?m)^aegislb: {mark}\S+:(\d+): unprotected route: (.*)", output)
     return [Door(int(line), text) for line, text in found]
 
 

@@ -105,7 +105,7 @@ def check_containers(node):
         assert node.get("stopped.test").status == 503
         assert "2s" in node.ask("explain stopped.test")
     if node.has("protected routers"):
-        assert [node.get("app.test", path).status for path in ("/private/users", "/private.php")] == [503, 503]
+        assert [node.get("app.test", path).status for path in ("/private/users", "/PRIVATE/users")] == [503, 503]
     if node.has("spread"):
         assert "\n  spread " in node.ask("explain spread.test")
 

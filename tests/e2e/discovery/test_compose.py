@@ -22,6 +22,7 @@ from harness.labs.discovery_lab import DiscoveringTls, login, router
 from harness.labs.endpoints import loopback_namespace
 from harness.peers.engines import IMAGE, NOBODY, engine_on
 from harness.peers.threaded_server import ThreadedServer
+from harness.slow_clock import SlowClock
 
 # On SIGTERM it stops listening, and finishes its requests. It logs each one.
 SERVE = ("echo -n $$PAGE >/www/index.html; httpd -f -vv -h /www & pid=$$!; trap 'kill $$pid; sleep 0.1; exit' TERM; "
@@ -80,11 +81,11 @@ def use_relay(node, engine):
 
 @contextlib.contextmanager
 def visitor(node, host):
-    """Sends 50 requests a second, whether or not the earlier ones have ended. Fills the yielded list on exit."""
+    """Sends 20 requests a second, whether or not the earlier ones have ended. Fills the yielded list on exit."""
     seen, done = [], threading.Event()
 
     def visit():
-        return [pool.submit(node.request, host) for _ in iter(lambda: done.wait(0.02), True)]
+        return [pool.submit(node.request, host) for _ in iter(lambda: done.wait(0.05), True)]
 
     with concurrent.futures.ThreadPoolExecutor(64) as pool:
         future = pool.submit(visit)
@@ -157,20 +158,27 @@ def test_error_page_container_responds_for_a_stopped_service(node, engine):
 
 
 def test_rolling_update_fails_no_request(node, engine):
-    engine.write(app=service("app", delay=1))
-    engine.compose("up", "--detach", "--wait")
+    """A deployment stops the old replica as soon as the new one is healthy, so the node must add that one at once.
+
+    On the slow clock, a list that is batched with later events would take 50 s or more.
+    """
+    script = SERVE.replace("sleep $$DELAY; touch /healthy; ", "")
+    engine.write(app=service("app", delay=1) | {"command": ["sh", "-c", script]})
+    engine.compose("up", "--detach")
+    engine.cli("exec", "p-app-1", "touch", "/healthy")
+    clock = node.use_clock(SlowClock)
     node.begin()
     node.wait("app.test", "app")
     with visitor(node, "app.test") as seen:
-        for old in (1, 2, 3):
+        for old in (1, 2):
             engine.compose("up", "--detach", "--no-recreate", "--scale=app=2")
-            new = f"/containers/p-app-{old + 1}/json"
-            wait_until(lambda: engine.get(new)["State"]["Health"]["Status"] == "healthy", 60, "the new replica")
+            new = f"p-app-{old + 1}"
+            with clock.slowed():
+                engine.set_health(new, True)
+                wait_until(lambda: f"docker:app,{new}," in node.reply_to("show stat"), what="the new replica")
             engine.cli("stop", f"p-app-{old}")
             engine.cli("rm", f"p-app-{old}")
-    print(len(seen), "requests")
-    assert {status for status, _ in seen} <= {200, 503}
-    assert_within(0.02 * sum(status == 503 for status, _ in seen), 0, "the time without a server")
+    assert {status for status, _ in seen} == {200}
 
 
 def test_containers_are_listed_although_the_event_stream_is_silent(node, engine):
@@ -209,7 +217,7 @@ def test_copy_from_the_same_compose_file_gets_no_request(towns, authority):
 
 
 def faults(node):
-    problems = json.loads(node.ctl("show", "problems", "json").stdout)["problems"]
+    problems = json.loads(node.reply_to("show problems json"))["problems"]
     return {(p["subject"], p["severity"]) for p in problems if p["severity"] != "notice"}
 
 

@@ -9,9 +9,10 @@ from pathlib import Path
 import pytest
 
 from harness.actors import AEGISLB
-from harness.lab import SLOW, assert_within, wait_until
+from harness.lab import SLOW, wait_until
 from harness.labs.discovery_lab import Discovering, node, router  # noqa: F401
 from harness.peers.docker_mock import Docker
+from harness.slow_clock import SlowClock
 
 
 @pytest.fixture
@@ -74,12 +75,11 @@ def test_running_node_keeps_serving_without_the_engine(lb, engine):
 
 
 def test_restart_beside_a_working_engine_fails_no_request(lb):
+    """The node waits only a second for the engine, which a busy machine can miss without the slow clock."""
     lb.stop()
-    began = time.monotonic()
-    lb.begin()
-    if lb.get("a.test") != "a":
-        assert time.monotonic() - began > 1, "the node did not wait for the engine"
-        assert_within(time.monotonic() - began, 1, "the confirmation")
+    with lb.use_clock(SlowClock).slowed():
+        lb.begin()
+        assert lb.get("a.test") == "a"
     assert "no server left" not in lb.said()
 
 
@@ -129,8 +129,19 @@ def test_silent_event_stream_is_noticed(clock, lb, engine):
     assert silent and not lb.problems("discovery_failed")
 
 
+@pytest.fixture
+def slow_clock(node):  # noqa: F811
+    return node.use_clock(SlowClock)
+
+
 @pytest.mark.parametrize("has_check", [True, False])
-def test_new_replica_is_added_before_the_old_one_is_removed(lb, engine, has_check):
+def test_new_replica_is_added_before_the_old_one_is_removed(slow_clock, lb, engine, has_check):
+    """The removal waits 0.1 s for the list that has the new replica. The slow clock turns that into 10 s."""
+    def is_replaced(number):
+        result = lb.get("web.test")
+        assert result in (f"web{number - 1}", f"web{number}")
+        return result == f"web{number}"
+
     def start(number):
         engine.come(f"web{number}", 1, **router("web", "Host(`web.test`)"), is_starting=has_check and number > 0,
                     http__services__web__loadbalancer__server__port=str(lb.page(f"web{number}")))
@@ -138,18 +149,13 @@ def test_new_replica_is_added_before_the_old_one_is_removed(lb, engine, has_chec
     start(0)
     lb.wait("web.test", "web0")
     for number in (1, 2, 3):
-        start(number)
         if has_check:
+            start(number)
             wait_until(lambda: f"web{number}: not served yet" in lb.show(), what="the starting replica")
-            engine.heal(f"web{number}")
-        began, seen = time.monotonic(), []
-        engine.go(f"web{number - 1}")
-        while f"web{number}" not in seen:
-            assert time.monotonic() < began + 10 * SLOW
-            seen.append(lb.get("web.test"))
-        if 503 in seen:  # the removal waits only this long for the list
-            assert time.monotonic() - began > 0.1
-            assert_within(time.monotonic() - began, 0.1, "the new replica")
+        with slow_clock.slowed():
+            engine.heal(f"web{number}") if has_check else start(number)
+            engine.go(f"web{number - 1}")
+            wait_until(lambda: is_replaced(number), what="the new replica")
 
 
 def test_many_containers_that_become_healthy_share_reloads(lb, engine):

@@ -65,9 +65,9 @@ class Discovering(Node):
     def write(self, body="file"):
         self.conf.write_text(CONF.format(folder=self.folder, port=self.port, body=body))
 
-    def use_clock(self):
+    def use_clock(self, kind=Clock):
         """Returns the clock that the daemon has from its next start."""
-        clock = Clock(self.folder)
+        clock = kind(self.folder)
         self.prefix = clock.prefix()
         return clock
 
@@ -97,12 +97,22 @@ class Discovering(Node):
     def wait(self, host, what, path="/"):
         wait_until(lambda: self.get(host, path) == what, what=f"{host}{path} to be {what}")
 
+    def reply_to(self, command):
+        """Returns the reply of the status socket, or "" if the daemon is not running. Cheaper to poll than ctl()."""
+        with contextlib.suppress(FileNotFoundError, ConnectionError), socket.socket(socket.AF_UNIX) as s:
+            s.settimeout(60 * SLOW)
+            s.connect(str(self.folder / "socket"))
+            s.sendall(command.encode() + b"\n")
+            with s.makefile(errors="replace") as reply:
+                return reply.read().rstrip("\n") + "\n"
+        return ""
+
     def show(self):
-        return self.ctl("show", "discovery").stdout
+        return self.reply_to("show discovery")
 
     def problems(self, kind):
         """Returns the problems of one kind by subject."""
-        listed = json.loads(self.ctl("show", "problems", "json").stdout)["problems"]
+        listed = json.loads(self.reply_to("show problems json"))["problems"]
         return {problem["subject"]: problem for problem in listed if problem["kind"] == kind}
 
     def reloads(self):
@@ -132,6 +142,8 @@ class DiscoveringTls(Discovering):
     def __init__(self, folder):
         super().__init__(folder)
         self.certificates = collections.defaultdict(list)
+        self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        self.context.check_hostname, self.context.verify_mode = False, ssl.CERT_NONE
 
     def write(self, body="file"):
         super().write(body)
@@ -139,11 +151,9 @@ class DiscoveringTls(Discovering):
                              + 'acme = { directory = "internal"; };' + NO_DNS)
 
     def request(self, host, path="/", headers=()):
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         with contextlib.closing(http.client.HTTPConnection(host)) as client:
-            client.sock = context.wrap_socket(socket.create_connection(("127.0.0.1", self.port), 30 * SLOW),
-                                              server_hostname=host)
+            client.sock = self.context.wrap_socket(socket.create_connection(("127.0.0.1", self.port), 30 * SLOW),
+                                                   server_hostname=host)
             self.certificates[host].append(client.sock.getpeercert(True))
             client.request("GET", path, headers=dict(headers))
             response = client.getresponse()

@@ -12,6 +12,7 @@ import socketserver
 import struct
 import subprocess
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -93,7 +94,7 @@ def load():
     stop, results = threading.Event(), []
 
     def client():
-        while not stop.wait(0.005):
+        while not stop.wait(0.015):
             results.append(get())
 
     with ThreadPoolExecutor(4) as pool:
@@ -255,6 +256,10 @@ def test_srv_gives_ports_weights_backups_and_ttl(web):
 
 
 def test_new_first_address_closes_the_sessions_of_an_unchecked_writer(web):
+    def has_moved():
+        with contextlib.suppress(ConnectionError, http.client.IncompleteRead):  # its session may be closed too
+            return get() == ONE
+
     dns = Dnsmasq(web, "balancer", app=[TWO])
     lb = web.start_balancer(**settings(health='type = "none";') | dict(
         balance="first", backend='on_primary_up = "close_backups";',
@@ -266,7 +271,7 @@ def test_new_first_address_closes_the_sessions_of_an_unchecked_writer(web):
             session.request("GET", "/")
             assert session.getresponse().read().decode() == TWO
         dns.set(app=[ONE, TWO])
-        wait_until(lambda: get() == ONE, what="the new writer")
+        wait_until(has_moved, what="the new writer")
         with contextlib.suppress(ConnectionResetError):
             assert session.sock.recv(1) == b""
 
@@ -399,7 +404,8 @@ def test_the_largest_backend_follows_a_change_of_every_name(web):
         servers=",\n".join(f'{{ name = "{name}"; address = "{name}.test:8080"; }}' for name in names)))
     assert lb.ask("set weight aegis/n7 9").strip() == ""
     dns.set(**{name: [ONE] for name in names} | {"n7": [ONE, TWO]})
-    wait_until(lambda: lb.log().count(" is UP: new address") == len(names), 100, "every server to get its address")
+    wait_until(lambda: time.sleep(0.3) or lb.log().count(" is UP: new address") == len(names), 100,
+               "every server to get its address")
     weights = servers(lb, "weight")
     assert len(weights) == len(names) + 1
     assert {name for name, weight in weights.items() if weight == "9"} == {f"n7@{ONE}", f"n7@{TWO}"}

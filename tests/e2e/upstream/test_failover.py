@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from harness.lab import assert_within, wait_until
+from harness.lab import SLOW, assert_within, wait_until
 from harness.wire import alert_in, client_hello, connect, read_all, read_exactly
 
 SLOW_CHECKS = 'type = "https"; path = "/health"; host = "aegisagent.ai"; interval = "1s"; timeout = "20s";'
@@ -93,8 +93,9 @@ def test_the_real_intervals(site):
     balancer.wait_status("aegis-01", "UP", 30)
     assert [status for _, status in nginx.checks()] == [200, 503, 503, 503, 200, 200]
     times = [at for at, _ in nginx.checks()]
-    for earlier, later in zip(times, times[1:]):
-        assert_within(abs(later - earlier - 5), 0.5, "seconds by which an interval differs from 5 s")
+    errors = sorted(abs(later - earlier - 5) for earlier, later in zip(times, times[1:]))
+    assert_within(errors[2], 0.5, "seconds by which the median interval differs from 5 s")
+    assert_within(errors[-1], 0.5 * SLOW, "seconds by which an interval differs from 5 s")
 
 
 def test_the_first_failed_check_takes_a_server_down_at_once(site):

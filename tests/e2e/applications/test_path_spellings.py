@@ -65,6 +65,30 @@ class Framework:
             return response.status == 200 and json.load(response)["page"]
 
 
+class Browser(contextlib.ExitStack):
+    """Keeps one connection for each client address, because a handshake costs more than the request."""
+
+    def __init__(self, lab, host):
+        super().__init__()
+        self.lab, self.host, self.sockets = lab, host, {}
+
+    def get(self, target, headers=None, client=STRANGER):
+        """Returns the name of the page, or else the status."""
+        if sock := self.sockets.pop(client, None):
+            fields = (f"{name}: {value}" for name, value in {"Host": self.host, **(headers or {})}.items())
+            sock.sendall("\r\n".join([f"GET {target} HTTP/1.1", *fields, "", ""]).encode())
+        else:
+            sock = self.enter_context(self.lab.send(target, headers, client, self.host))
+        with http.client.HTTPResponse(sock) as response:
+            response.begin()
+            body = response.read()
+        if not response.will_close:
+            self.sockets[client] = sock
+        seen = json.loads(body) if body[:1] == b"{" else {}
+        assert target in AMBIGUOUS or seen.get("target", target) == target
+        return seen.get("page", response.status)
+
+
 class Site:
     """An application on a new host, with one way of writing one rule. `home` is the only node that may serve it."""
 
@@ -91,11 +115,9 @@ class Site:
         pattern = "/admin/" if self.reach == "slash" else "/admin"
         return {target for target in self.pages if target in AMBIGUOUS or not matches(pattern, self.reach, target)}
 
-    def get(self, lab, target, headers=None, client=STRANGER):
-        """Returns the name of the page, or else the status."""
-        response = lab.visit(target, headers, client, self.host)
-        assert target in AMBIGUOUS or response.seen.get("target", target) == target
-        return response.seen.get("page", response.status)
+    def get(self, lab, target):
+        with Browser(lab, self.host) as browser:
+            return browser.get(target)
 
     def faults(self, lab, unavailable=()):
         """Yields a line for each wrong response. The targets in `unavailable` may get 404 or 503."""
@@ -106,9 +128,11 @@ class Site:
             others = [400] * (target in AMBIGUOUS) + [404, 503] * (target in unavailable)
             expected.append((target, "an outsider", (), [refusal, *others]))
             expected += [(target, "a user", user, [page, *others])] if user else []
-        for target, who, visitor, results in expected:
-            if (result := self.get(lab, target, *visitor)) not in results:
-                yield f"{self.application.name}, {self.way}, {self.reach}, {self.rule}: {who} got {result} for {target}"
+        case = f"{self.application.name}, {self.way}, {self.reach}, {self.rule}"
+        with Browser(lab, self.host) as browser:
+            for target, who, visitor, results in expected:
+                if (result := browser.get(target, *visitor)) not in results:
+                    yield f"{case}: {who} got {result} for {target}"
 
 
 def publish(lab, sites, *others, has_rule=True):

@@ -254,14 +254,18 @@ def repeat(steps, pause):
 
 def start_sites(lab, stack):
     """Starts the installed applications. Returns the reason for each site that is left out."""
-    entries, missing = [], {}
-    for number, (name, (start, *_)) in enumerate(SITES.items()):
+    def start_site(number, name):
         app = apps.RealApplication(stack, lab.namespace, lab.folder / name, 9200 + 2 * number)
         try:
-            keys = start(app) or ""
-            entries.append(f'{{ host = "{app.host}"; servers = ["{app.address}"]; {keys} }}')
+            keys = SITES[name][0](app) or ""
+            return f'{{ host = "{app.host}"; servers = ["{app.address}"]; {keys} }}'
         except pytest.skip.Exception as reason:
             missing[name] = str(reason)
+    missing = {}
+    pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(3))  # a program dies with its starter's thread
+    started = [pool.submit(start_site, number, name) for number, name in enumerate(SITES)]
+    concurrent.futures.wait(started)
+    entries = [site.result() for site in started if site.result()]
     lab.balancer.write_conf(lab.balancer.folder, f"""sites = ( {", ".join(entries)} );
         listeners = ( {{ name = "https"; tls = {{ certificates = ["{lab.folder}/site.pem"]; }}; }} );""")
     reply = lab.balancer.ask("reload")

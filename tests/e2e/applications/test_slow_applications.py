@@ -1,7 +1,7 @@
 """A slow application is not a broken one: its requests run once, and its visitors keep their sessions.
 
 Each row is a site with real servers. The rows mostly wait, so one lab runs them at the same time. By default each row
-gets one application in each layout. With --long it gets all that suit it.
+gets one application on a single node and one in two tiers. With --long it gets all that suit it, in every layout.
 """
 
 import collections
@@ -172,13 +172,14 @@ ROWS = {
 }
 
 
-def rotations():
-    return [pytest.param(layout, turn, marks=[pytest.mark.long] * (turn > 0))
+def rotations(usual=LAYOUTS):
+    return [pytest.param(layout, turn, marks=[pytest.mark.long] * (turn > 0 or layout not in usual))
             for layout in LAYOUTS for turn in range(len(BLOCKING))]
 
 
-@pytest.mark.parametrize("layout, turn", rotations())
+@pytest.mark.parametrize("layout, turn", rotations(usual=("single", "tiers")))
 def test_rows(towns, authority, layout, turn):
+    """A pair runs the same code as two tiers, and test_healthy_promise.py covers its VIP."""
     with LayoutsLab(towns, authority, layout) as lab:
         cases = {}
         for number, (name, row) in enumerate(ROWS.items()):

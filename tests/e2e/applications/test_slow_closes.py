@@ -19,7 +19,7 @@ const server = require("http").createServer((request, response) => {
     if (path == "/warm") return setTimeout(() => response.end("quick"), 300);
     if (path == "/block") {
         fs.appendFileSync(runs, "blocking\\n");
-        for (const end = Date.now() + +ms; Date.now() < end;);
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, +ms);
     }
     if (path != "/slow") return response.end("quick");
     fs.appendFileSync(runs, `${port} ${request.method}\\n`);

@@ -20,6 +20,7 @@ from harness.labs.endpoints import loopback_namespace
 from harness.peers.docker_mock import Docker, container
 from harness.peers.threaded_server import ThreadedServer
 
+SEEDS = int(os.environ.get("AEGISLB_SEEDS", 1))
 PORT = 8080
 VPN = {"http.routers.vnc.middlewares": "vpn", "http.middlewares.vpn.ipallowlist.sourcerange": "100.64.0.0/10"}
 # The host, the path, the guard, and what a stranger gets while the container runs.
@@ -176,7 +177,7 @@ class Machine:
         self.settle()
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("AEGISLB_SEEDS", 2))))
+@pytest.mark.parametrize("seed", [*range(SEEDS), pytest.param(SEEDS, marks=pytest.mark.long)])
 def test_no_response_comes_from_another_service(tmp_path, seed):
     with contextlib.ExitStack() as stack:
         stack.enter_context(loopback_namespace())

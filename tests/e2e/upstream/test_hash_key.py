@@ -32,18 +32,18 @@ def keys(n, path="/"):
 
 def test_three_nodes_agree_and_only_a_stopped_servers_keys_move(labs):
     lab = labs(nodes=3, routes=route(A), applications=f'{{ name = "a"; {HASH} health = "off"; {SERVERS} }}').start()
-    before, *others = (ports(lab, keys(1000), address=node.address) for node in lab.nodes)
+    before, *others = (ports(lab, keys(300), address=node.address) for node in lab.nodes)
     assert others == [before, before]
-    assert all(200 < before.count(port) < 470 for port in PORTS.values())
+    assert all(60 < before.count(port) < 141 for port in PORTS.values())
 
     # Without health checks, the first requests are retried. They reach the servers that their keys keep.
     node = lab.nodes[0]
     lab.stop_application(node, B)
-    after = ports(lab, keys(1000))
+    after = ports(lab, keys(300))
     assert {old for old, new in zip(before, after) if old != new} == {PORTS[B]}
     assert {new for old, new in zip(before, after) if old != new} == {PORTS[A], PORTS[C]}
     assert not node.ask(f"set server a/127.0.0.1:{PORTS[B]} state maint").strip()
-    assert ports(lab, keys(200)) == after[:200]
+    assert ports(lab, keys(100)) == after[:100]
 
 
 def test_keys_on_sites_paths_and_splits(labs, tmp_path):

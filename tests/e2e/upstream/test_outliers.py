@@ -248,7 +248,7 @@ def test_bound_client_moves_to_a_server_that_works(site, start, keys, fault, sec
     own, also_broken, good = bind(start("abc", keys), jar)
     own.fault = also_broken.fault = fault
     began = time.monotonic()
-    wait_until(lambda: ask(jar=dict(jar)) == good.name, 60, "the move")
+    wait_until(lambda: time.sleep(0.15) or ask(jar=dict(jar)) == good.name, 60, "the move")
     assert time.monotonic() - began >= seconds
     assert ask(body=b"x", jar=jar) == good.name
     assert f"app/{own.name} fails its visitors" in site.balancer.log()

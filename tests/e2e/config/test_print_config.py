@@ -52,10 +52,9 @@ def warnings(result):
     return sum("discovery.docker.socket" not in line for line in result.stderr.splitlines())
 
 
-def explained(file, query):
+def explanation(result):
     """Leaves out line numbers, and query values because they are masked."""
-    text = examples.run(AEGISLB, file, "--explain", query).stdout
-    return re.sub(r"(line |\.conf:)\d+|([?&]\w+=)[^&\s]*", r"\1\2N", text)
+    return re.sub(r"(line |\.conf:)\d+|([?&]\w+=)[^&\s]*", r"\1\2N", result.stdout)
 
 
 def defaults_in(text):
@@ -90,7 +89,7 @@ def test_round_trip(source, queries, tmp_path):
     """A failure for a new key usually means that its table row needs `hides_default`."""
     samples, defaults, count = examples.sample_files(tmp_path), set(), 0
     with tempfile.TemporaryDirectory() as root:  # tmp_path can be too long for a socket
-        for file in examples.loadable(AEGISLB, SOURCES[source](TOP), Path(root), samples):
+        for file, other_host in examples.loadable(AEGISLB, SOURCES[source](TOP), Path(root), samples):
             first, copy = printed(file), tmp_path / "example.conf"
             copy.write_text(unmasked(first.stdout))
             second = printed(copy)
@@ -98,7 +97,8 @@ def test_round_trip(source, queries, tmp_path):
                 unmasked(first.stdout).replace("  # default\n", "\n"))
             assert warnings(second) <= warnings(first), first.stdout + second.stderr
             for query in examples.queries(file.read_text(errors="replace"))[:queries]:
-                assert explained(copy, query) == explained(file, query), first.stdout
+                wanted = other_host if query == examples.OTHER_HOST else examples.run(AEGISLB, file, "--explain", query)
+                assert explanation(examples.run(AEGISLB, copy, "--explain", query)) == explanation(wanted), first.stdout
             defaults |= set(defaults_in(first.stdout))
             count += 1
     print(count, "configurations")

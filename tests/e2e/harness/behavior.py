@@ -217,7 +217,7 @@ class BehaviorLab(contextlib.ExitStack):
 
     def prepare(self, aegislb, texts):
         """Yields each example that has a listener or a backend: as a local file's text, and as `aegislb` reads it."""
-        for file in examples.loadable(aegislb, texts, self.root, self.samples):
+        for file, _ in examples.loadable(aegislb, texts, self.root, self.samples):
             if text := localize(file.read_text(), self.pem):
                 printed = examples.run(aegislb, self.write(text), "--print-config")
                 assert printed.returncode == 0, text + printed.stderr

@@ -13,6 +13,7 @@ from harness.reference import TOP
 
 BLOCK = re.compile(r"^ *```conf\n(.*?)^ *```", re.M | re.S)
 SYSTEM_PATH = re.compile(r'"/((?:etc|run|var)/[^"\n]+)"')
+OTHER_HOST = "other.example"  # one of the queries for every configuration
 
 
 def output_of(*command):
@@ -102,21 +103,31 @@ def code_blocks(tree, reference):
     return [reference.candidates(block) for block in BLOCK.findall(pages)]
 
 
+def likeliest_first(files, group):
+    """Most of these groups do not exist in the default mode, so trying that first would waste a process."""
+    prefers_http = group.startswith(("listeners.routes.", "listeners.tls"))
+    return sorted(files, key=lambda text: prefers_http and 'mode = "http"' not in text)
+
+
+def key_examples(reference, is_wanted=lambda group: True):
+    """Returns the complete files for the example of each key in the wanted groups."""
+    groups = reference.GROUPS if reference else {}
+    return [likeliest_first(reference.in_each_mode(entry.example, group), group)
+            for group in filter(is_wanted, groups) for entry in groups[group].values()]
+
+
 def manual(tree, reference):
     """Returns the same for each code block and each key's example."""
-    groups = reference.GROUPS if reference else {}
-    return code_blocks(tree, reference) + [
-        reference.in_each_mode(entry.example, group)
-        for group, entries in groups.items() for entry in entries.values()]
+    return code_blocks(tree, reference) + key_examples(reference)
 
 
 def loadable(program, examples, root, samples):
-    """Installs and yields the first file of each example that `program` loads."""
+    """Installs and yields the first file of each example that `program` loads, with its --explain OTHER_HOST."""
     for texts in examples:
         for text in texts:
             file = install(text, root, samples)
-            if run(program, file, "--explain", "example.org").returncode == 0:
-                yield file
+            if (result := run(program, file, "--explain", OTHER_HOST)).returncode == 0:
+                yield file, result
                 break
 
 
@@ -125,5 +136,5 @@ def queries(text):
     def values(keys, pattern):
         lists = re.findall(rf"\b(?:{keys})\s*[=:]([^;]*)", text)
         return sorted(set(re.findall(f'"({pattern})"', "".join(lists))))
-    hosts = [host.replace("*", "any") for host in values("host|sni", r"[\w*][\w.-]*")] + ["other.example"]
+    hosts = [host.replace("*", "any") for host in values("host|sni", r"[\w*][\w.-]*")] + [OTHER_HOST]
     return hosts + [host + path for host in hosts[:3] for path in values("path|path_prefix", r"/[\w/.-]*")]

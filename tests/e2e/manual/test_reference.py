@@ -15,7 +15,8 @@ from harness import examples
 from harness.actors import AEGISLB
 from harness.examples import BLOCK, output_of
 from harness.lab import without_installed_folders
-from harness.reference import ENTRIES, GROUPS, MIDDLEWARE, REFERENCE, TOP, candidates, in_each_mode, keys_of
+from harness.reference import (ENTRIES, GROUPS, MIDDLEWARE, MODES, REFERENCE, TOP, candidates, expand, in_each_mode,
+                               keys_of)
 
 PAGES = [str(page.relative_to(TOP)) for page in sorted([*TOP.glob("*.md"), *TOP.glob("doc/**/*.md")])
          if BLOCK.search(page.read_text())]
@@ -81,35 +82,43 @@ def test_no_group_accepts_an_undocumented_key(check):
         others = names - documented.keys()
         if group == "listeners.rate_limit":
             others -= {"requests", "on_failure"}  # these replace all errors with advice to move the limit to a route
-        for batch in (sorted(others)[0::2], sorted(others)[1::2]):  # a group may have at most 256 keys
-            for text in in_each_mode("\n".join(f"{key} = 0;" for key in batch), group):
-                errors = check(text).stderr
+        batches = sorted(others)[0::2], sorted(others)[1::2]  # a group may have at most 256 keys
+        for mode in MODES if group.startswith("listeners") else MODES[:1]:
+            for batch in batches:
+                errors = check(expand("\n".join(f"{key} = 0;" for key in batch), group, mode)).stderr
                 rejected = set(re.findall(r"(\S+): (?:unknown key|requires mode)", errors.replace("[0]", "")))
-                if not any(f"{group}.".startswith(f"{path}.") for path in rejected):  # the group exists in this mode
-                    undocumented |= {f"{group}.{key}".lstrip(".") for key in batch} - rejected
+                if any(f"{group}.".startswith(f"{path}.") for path in rejected):
+                    break  # the group does not exist in this mode
+                undocumented |= {f"{group}.{key}".lstrip(".") for key in batch} - rejected
     assert not undocumented, f"missing from {REFERENCE.name}"
 
 
-def example_in_error(check, group, key):
-    """Gives the key a fraction, which no key takes, and returns the example that ends the error."""
-    path = re.escape(f"{group}.{key}".lstrip("."))
-    for text in in_each_mode(f"{key} = 0.5;", group):
+def examples_in_errors(check, group, keys):
+    """Gives the keys a fraction, which no key takes, and returns the example that ends the error of each."""
+    found = {}
+    for text in examples.likeliest_first(in_each_mode(" ".join(f"{key} = 0.5;" for key in keys), group), group):
         errors = check(text).stderr.replace("[0]:", ":").replace("[0].", ".")
-        if found := re.search(rf"(?m) {path}(?:\.address)?: (?!unknown key|requires mode).*? Example: (.*)", errors):
-            return found[1]
-    return None
+        for key in keys:
+            path = re.escape(f"{group}.{key}".lstrip("."))
+            if error := re.search(rf" {path}(?:\.address)?: (?!unknown key|requires mode).*? Example: (.*)", errors):
+                found.setdefault(key, error[1])
+        if len(found) == len(keys):
+            break
+    return found
 
 
 @pytest.mark.parametrize("group", GROUPS, ids=lambda group: group or "top level")
 def test_the_error_of_each_key_has_its_example_and_that_loads(check, group):
+    found = examples_in_errors(check, group, GROUPS[group])
     for key, entry in GROUPS[group].items():
         assert key in keys_of(entry.example)
-        assert example_in_error(check, group, key) == entry.example, key
+        # The other keys can hide or change this one's error.
+        assert found.get(key) == entry.example or examples_in_errors(check, group, [key]) == {key: entry.example}, key
         if key == "local_hosts":  # It needs a second listener, so a page has the complete file, which is loaded too.
             assert entry.example in "".join(BLOCK.findall((TOP / "doc/listeners.md").read_text()))
             continue
         # One key alone cannot use its middleware or backend.
-        errors = load_errors(check, in_each_mode(entry.example, group),
+        errors = load_errors(check, examples.likeliest_first(in_each_mode(entry.example, group), group),
                              "has no effect(?!, because no route sends)|unprotected route(?!.*nothing uses it)")
         assert not errors, errors
 

@@ -27,9 +27,14 @@ def assert_pages_exist(text):
         assert (TOP / "doc" / page).exists() and (not anchor or anchor in anchors(TOP / "doc" / page)), text
 
 
-def test_every_key_has_its_entry_of_the_reference():
+@pytest.mark.parametrize("is_nested", [
+    pytest.param(False, id="top level"), pytest.param(True, id="nested", marks=pytest.mark.long)])
+def test_every_key_has_its_entry_of_the_reference(is_nested):
+    """The unit test of src/ctl/topics prints every key in one process."""
     assert listed("keys") == list(ENTRIES)
     for path, entry in ENTRIES.items():
+        if ("." in path) != is_nested:
+            continue
         text = help_of(path)
         assert re.search(rf"(?ms)^{path}\n\n\S.*^Type: +\S.*^Default: +\S.*^Example: .*^Places: +\S", text), text
         assert entry.example in text

@@ -3,6 +3,7 @@
 The reference itself says which keys a group requires and which groups are lists, so most new keys need no change here.
 """
 
+import functools
 import re
 from pathlib import Path
 from typing import NamedTuple
@@ -62,6 +63,7 @@ def prose(page: Path) -> str:
     return re.sub(r"(?ms)^ *```.*?^ *```", "", page.read_text())
 
 
+@functools.cache
 def anchors(page: Path) -> set[str]:
     """Return the anchors that a forge generates. Repeated headings are numbered."""
     headings = re.findall(r"(?m)^#+ (.*)", prose(page))

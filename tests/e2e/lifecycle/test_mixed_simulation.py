@@ -13,7 +13,7 @@ import pytest
 from harness import release
 from harness.release import SOURCE
 
-SEEDS = int(os.environ.get("AEGISLB_SEEDS", "100"))
+SEEDS, LONG_SEEDS = int(os.environ.get("AEGISLB_SEEDS", "40")), 100
 INVARIANTS = "tests/unit/lib/elect/invariants"
 PROTOTYPE = r"(?m)^([a-z][\w ]*?[ *])((?:gossip|elect)_\w+)\(\s*((?:const )?struct (?:gossip|elect) \*[^;{]*)\);"
 
@@ -62,7 +62,7 @@ def wrapper(result, name, parameters, is_released):
 
 
 def compile_with(tree, libraries, output, *arguments):
-    """Compile these libraries of a source tree. The build's own archives may need a sanitizer's runtime."""
+    """Compile these libraries of a source tree. This version's archives may need a sanitizer's runtime."""
     (output.parent / "config-build.h").touch()  # the simulator uses no optional feature
     sources = [path for name in libraries for path in sorted(tree.glob(f"lib/{name}/*.c"))]
     sources.append(tree / f"{INVARIANTS}.c")
@@ -75,7 +75,8 @@ def simulator(tmp_path_factory):
         pytest.skip("linking the simulator needs a compiler and binutils")
     tree, folder = release.built_tree(), tmp_path_factory.mktemp("sim")
     old = folder / "old.o"
-    compile_with(tree, ["gossip", "elect", "base"], old, "-r", "-nostdlib")
+    compile_with(tree, [], old, "-r", "-nostdlib", "-Wl,--whole-archive", tree / "lib/libgossip.a",
+                 tree / "lib/libelect.a", "-Wl,--no-whole-archive", tree / "lib/libbase.a")
     names = [line.split()[-1] for line in run("nm", "--defined-only", "--extern-only", old).splitlines()]
     run("objcopy", *(f"--redefine-sym={name}=old_{name}" for name in names), old)
 
@@ -91,8 +92,9 @@ def simulator(tmp_path_factory):
     return folder / "sim"
 
 
-@pytest.mark.parametrize("mode, count", [("--seeds", SEEDS), ("--identities", SEEDS // 5), ("--gaps", SEEDS)])
-def test_the_invariants_hold_in_a_mixed_cluster(simulator, mode, count):
-    output = run(simulator, mode, 1, count)
+@pytest.mark.parametrize("skipped, count", [(0, SEEDS), pytest.param(SEEDS, LONG_SEEDS, marks=pytest.mark.long)])
+@pytest.mark.parametrize("mode, divisor", [("--seeds", 1), ("--identities", 5), ("--gaps", 1)])
+def test_the_invariants_hold_in_a_mixed_cluster(simulator, mode, divisor, skipped, count):
+    output = run(simulator, mode, 1 + skipped // divisor, count // divisor)
     assert re.search(r"starts: [1-9]\d* new, [1-9]\d* old", output), output
     print(output)

@@ -258,12 +258,13 @@ def test_unread_error_of_a_request_that_failed_on_both_nodes(towns, authority):
 
 
 @pytest.mark.parametrize("way", ["http1", pytest.param("trusted_proxy", marks=pytest.mark.long), "forwarded"])
-def test_websockets_and_event_streams_survive_200_reloads(towns, authority, way):
-    """One begins under each of the first 70 configurations."""
+def test_websockets_and_event_streams_survive_many_reloads(towns, authority, way):
+    """One begins under each of the first 70 configurations. The reloads after the 80th are there to show a growth in
+    memory, which a sanitizer hides."""
     with PhasesLab(towns, authority, way) as lab:
         lab.start()
         running = []
-        for number in range(200):
+        for number in range(81 if SANITIZED else 200):
             if number < 70:
                 begin, check = ((open_tunnel, check_tunnel), (open_stream, check_stream))[number % 2]
                 client = lab.open()

@@ -92,15 +92,16 @@ def accepted(place: Place) -> set[str]:
 
 
 @functools.cache
-def generated() -> list[str]:
-    return [generator(seed).configuration() for seed in range(1, SEEDS + 1)]
+def generated(seed: int) -> str:
+    return generator(seed).configuration()
 
 
 def is_compared(place: Place, word: str, exits_with_0: Callable[[str], bool]) -> bool:
     uses = re.compile(rf"{place.start}(?<![\w-]){re.escape(word)}(_(beg|end|sub|dir|dom|reg))?(?![\w-])", re.M).search
     cases = (haproxy_cases.PRELUDE + text for name, (text, _) in haproxy_cases.CASES.items()
              if name not in haproxy_cases.APPROXIMATE)
-    return any(map(uses, cases)) or any(uses(text) and exits_with_0(text) for text in generated())
+    files = map(generated, range(1, SEEDS + 1))
+    return any(map(uses, cases)) or any(uses(text) and exits_with_0(text) for text in files)
 
 
 @pytest.mark.parametrize("name", PLACES)

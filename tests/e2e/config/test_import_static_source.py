@@ -64,6 +64,8 @@ def published(ports):
 FILE = "etc/traefik.yml"
 COMBINATIONS = [(sources, None) for n in (1, 2, 3)
                 for sources in itertools.combinations((FILE, "flags", "variables"), n)]
+# Another combination has the same winner, and more sources that lose.
+SUBSUMED = [(FILE,), ("flags",), (FILE, "flags"), (FILE, "variables")]
 SEARCHES = [(("etc/traefik.toml", "etc/traefik.yaml", FILE), None),
             (("etc/traefik.yaml", FILE, "xdg/traefik.toml"), None),
             (("xdg/traefik.yml", "home/traefik.toml", "flags"), None),
@@ -78,7 +80,8 @@ SEARCHES = [(("etc/traefik.toml", "etc/traefik.yaml", FILE), None),
 
 @needs_traefik
 @pytest.mark.parametrize("sources, extra, is_exposed", [
-    *((*case, False) for case in COMBINATIONS + SEARCHES), ((FILE, "flags", "variables"), None, True),
+    *(pytest.param(sources, extra, False, marks=[pytest.mark.long] * (sources in SUBSUMED and not extra))
+      for sources, extra in COMBINATIONS + SEARCHES), ((FILE, "flags", "variables"), None, True),
     (("flags", "variables"), None, True)], ids=lambda value: "+".join(value) if isinstance(value, tuple) else None)
 def test_same_containers_are_published_as_in_traefik(tmp_path, servers, sources, extra, is_exposed):
     """Each source has its own port. The first one should win, and the others have the opposite exposedByDefault."""

@@ -12,6 +12,7 @@ import shutil
 import socket
 import subprocess
 import tempfile
+import time
 import urllib.request
 from pathlib import Path
 from string import Template
@@ -368,7 +369,8 @@ def test_mixed_cluster_shares_health_results_in_both_directions(towns, released,
             def reports():
                 return [view["state"] for entry in json.loads(node.ask("show health json")) for view in entry["views"]
                         if view["node"] == peer.name]
-            wait_until(lambda: reports() == [state] * 60, 60, f"{node.name} to show {state} from {peer.name}")
+            wait_until(lambda: reports() == [state] * 60 or time.sleep(1), 60,  # the report has 5,844 servers
+                       f"{node.name} to show {state} from {peer.name}")
 
     try:
         programs = released / "aegislb", AEGISLB, AEGISLB

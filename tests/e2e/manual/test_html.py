@@ -40,15 +40,14 @@ def test_manual_renders_and_can_be_searched(tmp_path):
         assert browser.errors() == []
 
 
-@pytest.mark.parametrize("text, error", [
-    ("[a](other.md#http3-and-tls) [b](../README.md) [c](../contrib/manual/hooks.py) [d](https://example.org/)", None),
-    ("[a](missing.md)", "missing.md"),
-    ("[a](../contrib/missing.py)", "missing.py"),
-    ("[a](other.md#missing)", "other.html#missing names a missing section"),
-    ("[a](#missing)", "#missing names a missing section"),
-    ("![a](https://example.org/a.png)", "a.png is loaded from another host"),
-])
-def test_only_a_broken_reference_fails_the_build(tmp_path, text, error):
+@pytest.mark.parametrize("text, errors", [
+    ("[a](other.md#http3-and-tls) [b](../README.md) [c](../contrib/manual/hooks.py) [d](https://example.org/)", []),
+    ("[a](missing.md) [b](../contrib/missing.py)", ["missing.md does not exist", "missing.py does not exist"]),
+    ("[a](other.md#missing) [b](#absent) ![c](https://example.org/a.png)", [
+        "other.html#missing names a missing section", "#absent names a missing section",
+        "a.png is loaded from another host"]),
+], ids=["valid", "missing files", "sections and other hosts"])
+def test_only_a_broken_reference_fails_the_build(tmp_path, text, errors):
     shutil.copytree(TOP / "contrib/manual", tmp_path / "contrib/manual")
     (tmp_path / "doc/internals/decisions").mkdir(parents=True)
     for name in ("README.md", "NEWS", "SECURITY.md", "CONTRIBUTING.md", "LICENSE", "doc/reference.md",
@@ -57,4 +56,4 @@ def test_only_a_broken_reference_fails_the_build(tmp_path, text, error):
     (tmp_path / "doc" / "other.md").write_text("# Other\n\n## HTTP/3, and `tls`\n")
     (tmp_path / "doc" / "page.md").write_text(f"# Page\n\n{text}\n")
     result = render(tmp_path, tmp_path / "html")
-    assert (result.returncode != 0) == bool(error) and (error or "") in result.stdout, result.stdout
+    assert (result.returncode != 0) == bool(errors) and all(error in result.stdout for error in errors), result.stdout

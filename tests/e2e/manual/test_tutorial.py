@@ -7,6 +7,7 @@ In `cluster join TOKEN`, the token is the one that an earlier step printed last.
 """
 
 import re
+import time
 
 import pytest
 
@@ -16,6 +17,11 @@ from harness.labs.installed_lab import TOP, installed_machines, join_tokens
 TUTORIAL = TOP / "doc/tutorial.md"
 NODES = {"lb-01": 10, "lb-02": 11, "app-01": 103, "app-02": 104, "app-03": 105}
 STEP = re.compile(r"((?:^.+\n)+)\n```(sh|conf)\n([^`]*)```\n(?:\n```text\n([^`]*)```)?", re.M)
+
+
+def poll(condition, seconds, what):
+    """Pauses longer than wait_until(), because each command on a machine takes several processes."""
+    wait_until(lambda: condition() or time.sleep(0.5), seconds, what)
 
 
 def follow(machines, paragraph, kind, body, output):
@@ -29,7 +35,7 @@ def follow(machines, paragraph, kind, body, output):
         if kind == "conf":
             machines.output(name, "cat >" + re.search(r"write\s+`(.+?)`", paragraph)[1], body)
         elif output:
-            wait_until(lambda: machines.run(name, body).stdout.split() == output.split(), 40, f"{output!r} on {name}")
+            poll(lambda: machines.run(name, body).stdout.split() == output.split(), 40, f"{output!r} on {name}")
         else:
             printed = machines.output(name, body)
             assert "aegisctl cluster" not in body or not re.search("warning|unchecked|@include", printed)
@@ -63,7 +69,7 @@ def test_each_stage_of_the_tutorial_ends_with_a_working_site(machines):
     steps = follow_stage(machines, "One machine")
     assert list(machines.nodes) == ["lb-01"]
     event = "example.org/127.0.0.1:3002 is DOWN"
-    wait_until(lambda: event in machines.run("lb-01", "aegisctl events").stdout, 30, "the server to go down")
+    poll(lambda: event in machines.run("lb-01", "aegisctl events").stdout, 30, "the server to go down")
     machines.run("lb-01", "curl -fsS -o /dev/null http://127.0.0.1:8081/").check_returncode()
 
     steps += follow_stage(machines, "Two machines")
@@ -71,7 +77,7 @@ def test_each_stage_of_the_tutorial_ends_with_a_working_site(machines):
     machines.output("lb-02", f"touch /root/{machines.folder.name}")
     machines.output("client", f"test ! -e /root/{machines.folder.name}")
     assert machines.run("lb-01", "aegisctl").returncode == 1
-    wait_until(lambda: "10.10.10.100" not in machines.run("lb-01", "ip address").stdout, what="the old lease to expire")
+    poll(lambda: "10.10.10.100" not in machines.run("lb-01", "ip address").stdout, 10, "the old lease to expire")
     machines.run("lb-01", "systemctl restart aegislb").check_returncode()
 
     steps += follow_stage(machines, "The whole deployment")
@@ -82,6 +88,6 @@ def test_each_stage_of_the_tutorial_ends_with_a_working_site(machines):
     for name in ("lb-02", "app-02", "app-03"):
         machines.run(name, "systemctl kill --signal=KILL aegislb").check_returncode()
     request = "curl -K vip.curl https://code.example.org/"
-    wait_until(lambda: machines.run("client", request).stdout == "app-01\n", 40, "the other two nodes to serve")
+    poll(lambda: machines.run("client", request).stdout == "app-01\n", 40, "the other two nodes to serve")
     for node in machines.nodes.values():
         assert not re.search("Sanitizer|runtime error:", node.log())

@@ -58,6 +58,14 @@ def tls_context(certificate=None, newest=ssl.TLSVersion.TLSv1_3, protocols=("htt
     return context
 
 
+@functools.cache
+def describe_certificate(der):
+    leaf = x509.load_der_x509_certificate(der)
+    names = [sorted(map(str, extension.value)) for extension in leaf.extensions
+             if isinstance(extension.value, x509.SubjectAlternativeName)]
+    return leaf.subject.rfc4514_string(), names, leaf.public_key().key_size
+
+
 class Visitor:
     """A minimal HTTP/1.1 client. http.client would take most of the test's CPU time."""
 
@@ -131,10 +139,7 @@ class Visitor:
     def handshake(self, context):
         try:
             with self.connect(context) as s:
-                leaf = x509.load_der_x509_certificate(s.getpeercert(True))
-                names = [sorted(map(str, extension.value)) for extension in leaf.extensions
-                         if isinstance(extension.value, x509.SubjectAlternativeName)]
-                return [leaf.subject.rfc4514_string(), names, leaf.public_key().key_size, s.version(), s.cipher()[0],
+                return [*describe_certificate(s.getpeercert(True)), s.version(), s.cipher()[0],
                         s.selected_alpn_protocol(), s.version() == "TLSv1.2" and s.session.has_ticket]
         except OSError:
             return "failed"

@@ -22,10 +22,21 @@ class Mood:
     """
 
     def __init__(self, name, workers=1000):
+        self.changed = threading.Condition()
         self.name, self.fault, self.spared = name, None, ()
         self.requests, self.tests = [], []
         self.workers = threading.Semaphore(workers)
         self.handler = type("Handler", (Handler,), dict(mood=self))
+
+    @property
+    def fault(self):
+        return self._fault
+
+    @fault.setter
+    def fault(self, fault):
+        with self.changed:
+            self._fault = fault
+            self.changed.notify_all()
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -40,9 +51,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         else:
             mood.requests.append((self.command, self.path))
         fault = None if url.path in mood.spared or self.headers["Host"] in mood.spared else mood.fault
-        deadline = time.monotonic() + 240
-        while fault == mood.fault == "hang" and time.monotonic() < deadline:
-            time.sleep(0.1)
+        if fault == "hang":
+            with mood.changed:
+                mood.changed.wait_for(lambda: mood.fault != "hang", 240)
         with mood.workers:
             self.rfile.read(int(self.headers.get("Content-Length", 0)))
             time.sleep(float(query.get("sleep", dict(slow=1.5, slow_errors=25).get(fault, 0))))

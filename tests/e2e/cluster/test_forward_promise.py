@@ -37,6 +37,7 @@ class Visitor(threading.Thread):
         super().__init__(daemon=True)
         self.lab, self.version, self.keeps_open, self.host = lab, version, keeps_open, host
         self.results, self.is_done, self.connection = [], False, None
+        self.goal, self.woken = 0, threading.Event()
 
     def ask(self, number):
         host = self.host if self.version == 1 else HOSTS[number // 8 % 2]
@@ -52,10 +53,16 @@ class Visitor(threading.Thread):
             self.connection = self.connection.__exit__()
         self.results.append((started, time.monotonic(), host, body is not None, outcome))
 
+    def hurry_until(self, goal):
+        """The visitor sends requests quickly until it has this many results, and then slowly."""
+        self.goal = goal
+        self.woken.set()
+
     def run(self):
         while not self.is_done:
             self.ask(len(self.results))
-            time.sleep(0.01)
+            self.woken.clear()
+            self.woken.wait(0.01 if len(self.results) < self.goal else 0.25)
         if self.connection:
             self.connection.__exit__()
 
@@ -69,9 +76,16 @@ class Schedule:
         self.deaths, self.story = [], []
 
     def let_requests_pass(self, count):
-        before = [len(visitor.results) for visitor in self.visitors]
-        wait_until(lambda: all(len(v.results) >= n + count for v, n in zip(self.visitors, before)), 120,
-                   "more requests")
+        for visitor in self.visitors:
+            visitor.hurry_until(len(visitor.results) + count)
+        wait_until(lambda: all(len(visitor.results) >= visitor.goal for visitor in self.visitors), 120, "more requests")
+
+    def begin_change(self):
+        """Returns while all visitors are busy, so that the change hits requests in flight."""
+        before = sum(len(visitor.results) for visitor in self.visitors)
+        for visitor in self.visitors:
+            visitor.hurry_until(len(visitor.results) + 8)
+        wait_until(lambda: sum(len(visitor.results) for visitor in self.visitors) > before, 120, "a request")
 
     def reload(self, node):
         node.reload(routes=routes(*(host for host in HOSTS if self.states[node, host] != "moved"),
@@ -79,6 +93,7 @@ class Schedule:
 
     def take_away(self, node, host, state):
         self.states[node, host] = state
+        self.begin_change()
         if state == "stopped":
             started = time.monotonic()
             self.lab.stop_application(node, host)
@@ -90,6 +105,7 @@ class Schedule:
 
     def bring_back(self, node, host):
         state, self.states[node, host] = self.states[node, host], "serving"
+        self.begin_change()
         if state == "stopped":
             self.lab.start_application(node, host)
         elif state == "moved":

@@ -5,6 +5,7 @@ import re
 import shutil
 import socket
 import subprocess
+import time
 
 import pytest
 
@@ -53,9 +54,13 @@ def test_a_third_node_of_each_role_needs_one_join_and_the_example_file(machines,
         machines.output(name, "systemctl restart aegislb")
 
     def await_service(*names):
-        command = f"curl -sS -m 5 --cacert {ca.root()} --connect-to ::{VIP}: https://aegisagent.ai/"
-        wait_until(lambda: machines.run("client", f"for i in 1 2 3 4 5 6; do {command}; done | sort -u").stdout.split()
-                   == list(names), 90, f"responses from {names}")
+        command = (f"curl -sS -m 5 --fail-early --http1.1 -H 'Connection: close' --no-sessionid --cacert {ca.root()} "
+                   f"--connect-to ::{VIP}: {'https://aegisagent.ai/ ' * 6} | sort -u")
+
+        def is_served():
+            time.sleep(0.3)  # each attempt starts several programs
+            return machines.run("client", command).stdout.split() == list(names)
+        wait_until(is_served, 90, f"responses from {names}")
 
     first = ["lb-01", "lb-02", "aegis-01", "aegis-02"]
     for name in first:

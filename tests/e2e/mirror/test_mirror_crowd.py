@@ -55,6 +55,13 @@ def open_many(bed, count, **options):
     return links
 
 
+def wait_mirrored(bed, links):
+    """Polls the counter first, because a list of all sessions is costly to make and to parse."""
+    owner = bed.owner()
+    wait_until(lambda: owner.cluster()["mirroring"]["mirrored"] >= len(links), 60, "all connections to be mirrored")
+    bed.wait_mirrored(*links, node=owner, seconds=60)
+
+
 @pytest.mark.parametrize("standby", ["early", pytest.param("late", marks=pytest.mark.long)])
 def test_ten_thousand_connections(tmp_path, standby):
     with Bed(tmp_path, balancers=2, profile="slow") as bed:  # the load must not cause a failover
@@ -69,27 +76,28 @@ def test_ten_thousand_connections(tmp_path, standby):
                   "banned": open_many(bed, COUNT // 4, source=(BANNED, 0)),
                   "server_shutdown": open_many(bed, COUNT // 4, port=PORT_TO_IPV6, ipv6=True)}
         links = [link for group in groups.values() for link in group]
-        bed.wait_mirrored(*links, seconds=60)
+        wait_mirrored(bed, links)
         bed.restore(bed.second)
         bed.wait_replicated(COUNT, 60)
         talk(links)
 
         bed.restore(bed.disrupt("kill"))
         talk(links)
-        bed.wait_mirrored(*links)
+        wait_mirrored(bed, links)
         bed.wait_replicated(COUNT, 60)
 
         bed.first.ask(f"ban {BANNED}")
         bed.second.ask("shutdown sessions server app6/s")
         for link in groups["banned"] + groups["server_shutdown"]:
-            wait_until(lambda: is_closed(link.client), what=f"the reset of {link.name}")
+            wait_until(lambda: is_closed(link.client), 60, f"the reset of {link.name}")
         talk(groups["client_closed"])
         for link in groups["client_closed"]:
             link.client.close()
+        wait_until(lambda: not bed.second.cluster()["mirroring"]["mirrored"], 60, "the connections to end")
         bed.wait_empty(60)
         assert bed.run("server", "ss", "-Htn", "state", "established").splitlines()[:5] == []
 
-        wait_until(lambda: len(bed.second.access_log()) >= COUNT, what="the access log")
+        wait_until(lambda: (bed.second.folder / "access.log").read_bytes().count(b"\n") >= COUNT, 60, "the access log")
         logged = [(line["client"], line["cause"], int(line["bytes_in"]), int(line["bytes_out"]))
                   for node in bed.nodes.values() for line in node.access_log()]
         messages = {"client_closed": 4, "banned": 3, "server_shutdown": 3}

@@ -4,6 +4,7 @@ import contextlib
 import re
 import socket
 import subprocess
+import time
 
 import pytest
 
@@ -174,6 +175,7 @@ def test_a_fast_sender_queues_little_before_the_switch(tmp_path, direction, port
         while stream.received < 400_000:
             assert queued(bed) < 1_000_000
             stream.check()
+            time.sleep(0.05)  # the link drains only 12 kB in this time
         bed.run("switch", "tc", "qdisc", "del", "dev", port, "root")
         stream.wait_progress(20_000_000)  # the limit follows the rate
         stream.finish()

@@ -179,7 +179,7 @@ class Node(town.Node):
         return {row["src"]: row for row in rows if "src" in row}
 
     def mirrored(self):
-        return {name for name, row in self.sessions().items() if row["state"] == "mirrored"}
+        return set(re.findall(r" src=(\S+) .*\bstate=mirrored\b", self.ask("show sess")))
 
     def entries(self):
         """Returns the number of connections in the kernel's table, which has two keys for each."""

@@ -18,6 +18,11 @@ VERSIONS = [1, 2, *[3] * h3_lab.is_built_in()]
 CHECK = f"""health = {{ type = "https"; host = "{A}"; path = "/health";
                        interval = "200ms"; timeout = "20s"; fall = 2; }};"""
 LOAD = 'return [document.body.innerText, performance.getEntriesByType("navigation")[0].nextHopProtocol]'
+# Without these flags, Chromium renders its own address bar, and sets up a new renderer for each reload.
+LEAN = ("--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,PreloadTopChromeWebUI,"
+        "SpareRendererForSitePerProcess,BackForwardCache,RenderDocument,ProactivelySwapBrowsingInstance,"
+        "OptimizationHints,MediaRouter,Translate", "--disable-extensions",
+        "--disable-site-isolation-trials", "--process-per-site", "--disable-software-rasterizer")
 
 
 class Echo(Handler):
@@ -83,13 +88,13 @@ def is_retired(connection, *arguments, **options):
     return False
 
 
-@pytest.mark.parametrize("protocol", ["http/1.1", "h2", "h3"])
+@pytest.mark.parametrize("protocol", [pytest.param("http/1.1", marks=pytest.mark.long), "h2", "h3"])
 def test_browser_leaves_the_node(labs, tmp_path, protocol):
     if protocol == "h3" and 3 not in VERSIONS:
         pytest.skip("built without HTTP/3: sh contrib/packages http3")
     lab = start(labs())
     flag = {"http/1.1": ["--disable-http2"], "h3": [f"--origin-to-force-quic-on={A}:443"]}.get(protocol, [])
-    with chromium(tmp_path / "chromium", lab.authority.pem, *flag, *["--disable-quic"] * (protocol != "h3"),
+    with chromium(tmp_path / "chromium", lab.authority.pem, *LEAN, *flag, *["--disable-quic"] * (protocol != "h3"),
                   f"--host-resolver-rules=MAP {A} {lab.address}, MAP * ~NOTFOUND") as browser:
         def reload():
             browser.refresh()

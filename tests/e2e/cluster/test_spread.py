@@ -378,8 +378,10 @@ def visitors(lab, gap=0.1, patience=PATIENCE_S):
 either_copy = pytest.mark.parametrize("broken", [0, 1], ids=["owner", "standby"])
 
 
-@either_copy
-@pytest.mark.parametrize("fault", ["errors", "hang"])
+@pytest.mark.parametrize("broken, fault", [
+    pytest.param(0, "errors", id="errors-owner"), pytest.param(1, "hang", id="hang-standby"),
+    pytest.param(1, "errors", id="errors-standby", marks=pytest.mark.long),
+    pytest.param(0, "hang", id="hang-owner", marks=pytest.mark.long)])
 def test_a_broken_copy_is_ejected_and_returns_with_a_trial(moody, broken, fault):
     lab, bad, good = moody(broken)
     assert shares(lab) == EVEN
@@ -396,8 +398,10 @@ def test_a_broken_copy_is_ejected_and_returns_with_a_trial(moody, broken, fault)
     await_copies(lab.nodes[0], "lb-01, lb-02")
 
 
-@either_copy
-@pytest.mark.parametrize("keys", [STICKY, 'balance = "source";'], ids=["sticky", "source"])
+@pytest.mark.parametrize("broken, keys", [
+    pytest.param(0, STICKY, id="sticky-owner"), pytest.param(1, STICKY, id="sticky-standby"),
+    pytest.param(0, 'balance = "source";', id="source-owner", marks=pytest.mark.long),
+    pytest.param(1, 'balance = "source";', id="source-standby")])
 def test_pinned_visitors_leave_a_copy_that_fails_them(moody, broken, keys):
     lab, bad, good = moody(broken, keys)
     for source in (f"10.10.10.{n}" for n in range(200, 230)):

@@ -73,7 +73,7 @@ def test_a_hang_in_a_reload_is_a_violation(tmp_path, monkeypatch):
             assert re.search(rf"violation: \S+ HTTP/1 to {rig.vips[0]} on a new connection", history)
 
 
-@pytest.mark.parametrize("fault", ["address", "output"])
+@pytest.mark.parametrize("fault", [pytest.param("address", marks=pytest.mark.long), "output"])
 def test_an_owner_that_has_lost_all_member_servers_yields(tmp_path, fault):
     """It keeps its default route and its clients, or still hears its peer. A dead member's server has no result."""
     with running(tmp_path, 1, 2, 1500, may_be_retried=True) as rig:

@@ -13,8 +13,10 @@ KINDS = [dict(port=PORT), dict(port=PASSTHROUGH), dict(port=PORT_TO_IPV6, ipv6=T
          dict(port=PORT, client="remote"), dict(port=PORT_TO_IPV6, ipv6=True, client="remote")]
 
 
-@pytest.mark.parametrize("cluster", [False, True], ids=["standalone", "vip"])
-@pytest.mark.parametrize("two_armed", [False, True], ids=["one-armed", "two-armed"])
+@pytest.mark.parametrize("two_armed, cluster", [
+    pytest.param(False, False, id="one-armed-standalone"), pytest.param(False, True, id="one-armed-vip"),
+    pytest.param(True, False, id="two-armed-standalone", marks=pytest.mark.long),
+    pytest.param(True, True, id="two-armed-vip")])
 def test_bytes_pass_and_are_counted(tmp_path, two_armed, cluster):
     with Bed(tmp_path, two_armed=two_armed, cluster=cluster) as bed:
         links = [bed.open(**kind) for kind in KINDS]

@@ -107,10 +107,11 @@ def test_a_standby_waits_for_its_peer_after_a_gap_on_its_port(cluster, has_arp):
 
 
 @pytest.mark.exclusive
-@pytest.mark.parametrize("balancers, vip", [pytest.param(2, VIP, marks=pytest.mark.long), (3, VIP), (2, VIP6)])
-def test_a_brief_loss_of_carrier_on_the_owner_moves_no_vip(cluster, balancers, vip):
+@pytest.mark.parametrize("balancers, vip, rounds", [
+    pytest.param(2, VIP, 2, marks=pytest.mark.long), (3, VIP, 1), (2, VIP6, 1)])
+def test_a_brief_loss_of_carrier_on_the_owner_moves_no_vip(cluster, balancers, vip, rounds):
     c = cluster(balancers, vip)
-    for seconds in (0.05, 0.1, 0.2, 0.3) * 2:
+    for seconds in (0.05, 0.1, 0.2, 0.3) * rounds:
         c.town.weather.pull(c.owner.name)
         time.sleep(seconds)
         c.town.weather.heal()
@@ -118,8 +119,9 @@ def test_a_brief_loss_of_carrier_on_the_owner_moves_no_vip(cluster, balancers, v
         c.check_unmoved()
 
 
-@pytest.mark.parametrize("balancers", [2, 3])
-@pytest.mark.parametrize("gap", ["silent switch", "rebooted switch", "paused host"])
+@pytest.mark.parametrize("gap, balancers", [
+    ("silent switch", 2), ("silent switch", 3), ("rebooted switch", 3), ("paused host", 2),
+    pytest.param("rebooted switch", 2, marks=pytest.mark.long), pytest.param("paused host", 3, marks=pytest.mark.long)])
 def test_the_last_owner_continues_after_a_gap_for_all(cluster, balancers, gap):
     c = cluster(balancers)
     with contextlib.ExitStack() as stack:

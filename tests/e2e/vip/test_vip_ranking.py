@@ -108,8 +108,8 @@ class Site:
 
     def check_stays(self, owner, seconds=QUIET_S, has_visitors=False):
         end = time.monotonic() + seconds
-        while time.monotonic() < end:
-            time.sleep(0.1)
+        while (left := end - time.monotonic()) > 0:
+            time.sleep(0.1 if has_visitors else left)
             has_visitors and self.visit()
         assert not [line for node in self.town.others_than(owner) for at, line in node.lines("is taken")
                     if at > self.since]
@@ -226,7 +226,8 @@ def test_a_node_without_pings_still_replaces_a_dead_owner(routed):
 
 
 @pytest.mark.parametrize("balancers, vip, fault", [
-    (2, VIP, "route"), (2, VIP, "link"), (3, VIP, "link"), (2, VIP6, "route"), (2, VIP6, "link")])
+    (2, VIP, "route"), pytest.param(2, VIP, "link", marks=pytest.mark.long), (3, VIP, "link"), (2, VIP6, "route"),
+    (2, VIP6, "link")])
 def test_an_owner_that_loses_its_way_to_the_router_is_replaced(routed, balancers, vip, fault):
     s = routed(balancers, vip).start()
     s.lose_router(s.owner, fault)

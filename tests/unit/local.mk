@@ -7,7 +7,8 @@
 plain_tests =
 criterion_tests =
 FAULT_WRAP = -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=aligned_alloc
-CRITERION_FIXTURES = tests/unit/libcriterion_fixtures.a tests/unit/libfixtures.a
+# Only Criterion refers to lazy_git.c.
+CRITERION_FIXTURES = tests/unit/lazy_git.o tests/unit/libcriterion_fixtures.a tests/unit/libfixtures.a
 
 check_LIBRARIES = tests/unit/libfixtures.a
 check_PROGRAMS += $(plain_tests)

@@ -31,13 +31,16 @@ unset container
 export OPENSSL_CONF="${OPENSSL_CONF-$here/harness/openssl.cnf}"
 
 # The tests mostly wait, so it takes several workers to keep a CPU busy. More than that only starve the tests' servers.
-jobs=$((4 * $(nproc)))
+jobs=$((6 * $(nproc)))
+[ -z "${AEGISLB_SANITIZED-}" ] || jobs=$((4 * $(nproc)))
 [ "$jobs" -le 24 ] || jobs=24
 
 # TMPDIR is not used because the path of a UNIX socket is limited to 107 bytes.
 work=$(mktemp -d /tmp/aegislb.XXXXXX) && chmod 711 "$work" || exit 99
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' HUP INT TERM
+export AEGISLB_COMPILED="$work/compiled"
+mkdir "$AEGISLB_COMPILED"
 
 # All workers must collect the tests in the same order, including parameters that come from a set.
 pytest() { as_root env PYTHONHASHSEED=0 "$python" -m pytest -q -p no:cacheprovider --rootdir . "$@"; }

@@ -3,10 +3,10 @@
 import ctypes
 import mmap
 import os
-import shlex
-import subprocess
 import time
 from pathlib import Path
+
+from harness.compiler import compiled
 
 MINUTE, HOUR, DAY = 60, 3600, 86400
 
@@ -20,8 +20,7 @@ class Clock:
 
     def __init__(self, folder):
         self.file, self.library = folder / "clock", folder / "clock_shift.so"
-        subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-shared", "-fPIC", "-o", self.library,
-                        Path(__file__).with_name("clock_shift.c")], check=True)
+        compiled(self.library, "-shared", "-fPIC", Path(__file__).with_name("clock_shift.c"))
         self.file.write_bytes(bytes(Shift()))
         with open(self.file, "r+b") as file:
             self.shift = Shift.from_buffer(mmap.mmap(file.fileno(), 0))

@@ -23,6 +23,7 @@ BALANCER, BALANCER6 = "10.10.10.10", "2001:db8:10::10"
 DIE_WITH_PARENT = ("setpriv", "--pdeathsig", "KILL")
 
 libc = ctypes.CDLL(None, use_errno=True)
+CLONE_NEWNET = 0x40000000
 
 
 forced_workers = None  # set by the marker `many_workers` and the option --workers
@@ -44,7 +45,7 @@ def wait_until(condition, seconds=10, what="the condition"):
     while not (value := condition()):
         assert not late, f"waited {seconds * SLOW:.0f} s in vain for {what}"
         cost, waited = time.monotonic() - polled, polled - began
-        time.sleep(min(0.01 + 4 * cost + waited / 50, 0.05))  # poll a costly or slow condition less often
+        time.sleep(max(min(4 * cost, 0.2), min(0.01 + waited / 50, 0.05)))  # poll a costly or slow condition less often
         polled = time.monotonic()
         late = polled >= deadline
     return value
@@ -68,11 +69,11 @@ class Machine:
     """One network namespace."""
 
     def __init__(self):
-        home = os.stat("/proc/thread-self/ns/net").st_ino
-        self.holder = subprocess.Popen([*DIE_WITH_PARENT, "unshare", "--net", "sleep", "infinity"])
-        path = f"/proc/{self.holder.pid}/ns/net"
-        wait_until(lambda: os.stat(path).st_ino != home, what="a network namespace")
-        self.fd = os.open(path, os.O_RDONLY)
+        with excursion():
+            if libc.unshare(CLONE_NEWNET) != 0:
+                raise OSError(ctypes.get_errno(), "unshare")
+            self.fd = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+            self.holder = subprocess.Popen([*DIE_WITH_PARENT, "sleep", "infinity"])
 
     def end(self):
         os.close(self.fd)
@@ -81,20 +82,27 @@ class Machine:
 
 
 def enter(fd):
-    if libc.setns(fd, 0x40000000) != 0:  # CLONE_NEWNET, of this thread alone
+    if libc.setns(fd, CLONE_NEWNET) != 0:  # of this thread alone
         raise OSError(ctypes.get_errno(), "setns")
 
 
 @contextlib.contextmanager
-def inside(machine):
-    """What is opened or started in this block belongs to that machine."""
+def excursion():
+    """After this block, the thread is back in its network namespace."""
     back = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
-    enter(machine.fd)
     try:
         yield
     finally:
         enter(back)
         os.close(back)
+
+
+@contextlib.contextmanager
+def inside(machine):
+    """What is opened or started in this block belongs to that machine."""
+    with excursion():
+        enter(machine.fd)
+        yield
 
 
 def ip(command):
@@ -132,12 +140,18 @@ class Network:
         with inside(self.machines["switch"]):
             ip("link add wire up type bridge")
             switch_only()
-        for name, number in self.addresses.items():
-            self.connect(name, number)
+            for name, number in self.addresses.items():
+                self.add_interface(name, number)
+            ip_batch(*(f"link set {name} up master wire" for name in self.addresses))
         enter(self.machines["client"].fd)
         return self
 
     def connect(self, name, number):
+        self.add_interface(name, number)
+        with inside(self.machines["switch"]):
+            ip(f"link set {name} up master wire")
+
+    def add_interface(self, name, number):
         switch = self.machines["switch"]
         with inside(self.machines[name]):
             pace_by_acknowledgements()
@@ -146,8 +160,6 @@ class Network:
                      f"address add 10.10.10.{number}/24 dev eth0",
                      f"address add 2001:db8:10::{number}/64 dev eth0 nodad",
                      "link set eth0 up")
-        with inside(switch):
-            ip(f"link set {name} up master wire")
 
     def __exit__(self, *_):
         enter(self.home)

@@ -7,10 +7,10 @@ import contextlib
 import ctypes
 import mmap
 import os
-import shlex
-import subprocess
 import time
 from pathlib import Path
+
+from harness.compiler import compiled
 
 LEAD_S = 0.05  # a change that is announced ahead does not set the clock back
 
@@ -20,8 +20,7 @@ class SlowClock:
 
     def __init__(self, folder):
         self.file, self.library = folder / "slow_clock", folder / "slow_clock.so"
-        subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-shared", "-fPIC", "-o", self.library,
-                        Path(__file__).with_name("slow_clock.c")], check=True)
+        compiled(self.library, "-shared", "-fPIC", Path(__file__).with_name("slow_clock.c"))
         self.file.write_bytes(bytes(ctypes.c_int64()))
         with open(self.file, "r+b") as file:
             self.since_ns = ctypes.c_int64.from_buffer(mmap.mmap(file.fileno(), 0))

@@ -16,7 +16,7 @@ import subprocess
 import time
 from string import Template
 
-from harness import lab
+from harness import lab, netlink
 from harness.actors import AEGISLB, Nginx
 from harness.lab import Machine, Network, Process, inside, ip, wait_until
 from harness.processes import is_stopped
@@ -156,10 +156,8 @@ class Node(Process):
 
     def addresses(self):
         """The addresses on its interface, by the kernel."""
-        with inside(self.town.network.machines[self.name]):
-            shown = subprocess.run(["ip", "-br", "address", "show", "dev", "eth0"], capture_output=True, text=True,
-                                   check=True)
-        return {word.split("/")[0] for word in shown.stdout.split()[2:]}
+        with inside(self.town.network.machines[self.name]), netlink.connect() as kernel:
+            return netlink.addresses(kernel, socket.AF_UNSPEC, socket.if_nametoindex("eth0"))
 
     def holds(self, vip=VIP):
         return vip in self.addresses()

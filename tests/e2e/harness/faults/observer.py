@@ -10,17 +10,19 @@ import datetime
 import json
 import select
 import socket
-import struct
 import subprocess
 import sys
 import time
+from pathlib import Path
+
+from harness import netlink
 
 PERIOD_S = 0.2
 NOTED_SILENCE_S = 0.45  # with the heartbeats before and after it, a longer one can reach the failure timeout of 0.6 s
 # A lease outlasts its daemon by up to 2.7 s. A partial partition can give two owners for up to 2.5 s.
 OVERLAP_SAMPLES = 26
 
-RTM_GETADDR, NLM_F_REQUEST_DUMP, NLMSG_DONE, CLONE_NEWNET = 22, 0x301, 3, 0x40000000
+CLONE_NEWNET = 0x40000000
 
 
 def clock_time(monotonic):
@@ -32,20 +34,6 @@ def clock_time(monotonic):
 def note(history, text):
     with open(history, "a") as file:
         print(clock_time(time.monotonic()), text, file=file)
-
-
-def addresses(netlink):
-    """Returns the IPv4 addresses in the socket's network namespace."""
-    netlink.send(struct.pack("IHHIIB7x", 24, RTM_GETADDR, NLM_F_REQUEST_DUMP, 0, 0, socket.AF_INET))
-    found = set()
-    while True:
-        data = netlink.recv(8192)
-        while data:
-            size, kind = struct.unpack_from("IH", data)
-            if kind == NLMSG_DONE:
-                return found
-            found.add(socket.inet_ntoa(data[28:32]))  # IFA_ADDRESS comes first
-            data = data[size:]
 
 
 class Watch:
@@ -61,7 +49,7 @@ class Watch:
     def watch_machine(self, name, pid):
         with open(f"/proc/{pid}/ns/net") as namespace:
             assert ctypes.CDLL(None).setns(namespace.fileno(), CLONE_NEWNET) == 0
-        self.netlinks[name] = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE)
+        self.netlinks[name] = netlink.connect()
 
     def watch_daemon(self, name, path):
         """A `path` of None ends the watch, because the test is about to pause or end the daemon."""
@@ -73,7 +61,7 @@ class Watch:
 
     def holders(self):
         """Returns the names of the machines that have each VIP."""
-        found = {name: addresses(netlink) for name, netlink in self.netlinks.items()}
+        found = {name: netlink.addresses(kernel) for name, kernel in self.netlinks.items()}
         return {vip: sorted(name for name in found if vip in found[name]) for vip in self.vips}
 
     def silences(self):
@@ -143,8 +131,9 @@ class Observer:
     """Starts the process, which ends with the test. Only one thread may call its methods."""
 
     def __init__(self, history, vips):
-        self.popen = subprocess.Popen([sys.executable, "-I", __file__, history, *vips], stdin=subprocess.PIPE,
-                                      stdout=subprocess.PIPE, text=True, start_new_session=True)
+        self.popen = subprocess.Popen([sys.executable, "-m", __name__, history, *vips], stdin=subprocess.PIPE,
+                                      stdout=subprocess.PIPE, text=True, start_new_session=True,
+                                      cwd=Path(__file__).parents[2])
 
     def __getattr__(self, method):
         def call(*arguments):

@@ -3,15 +3,14 @@
 import collections
 import contextlib
 import functools
-import os
 import pathlib
-import shlex
 import socket
 import subprocess
 
 import pytest
 
 from harness import actors, lab
+from harness.compiler import compiled
 from harness.labs.endpoints import HOST, Endpoint, Testbed
 
 NO_ERROR, EXCESSIVE_LOAD, CONNECTION_REFUSED, TLS_ALERT = 0x100, 0x107, 0x2, 0x100
@@ -27,9 +26,7 @@ def compile_client(folder, source=pathlib.Path(__file__).with_name("h3client.c")
         pytest.skip("built without HTTP/3: sh contrib/packages http3")
     flags = subprocess.check_output(
         "pkg-config --cflags --libs libngtcp2_crypto_gnutls libngtcp2 libnghttp3 gnutls".split(), text=True)
-    subprocess.run([*shlex.split(os.environ.get("CC", "cc")), "-DHAVE_HTTP3", "-o", folder / source.stem, source,
-                    *flags.split()], check=True)
-    return folder / source.stem
+    return compiled(folder / source.stem, "-DHAVE_HTTP3", source, *flags.split())
 
 
 def pattern(length):

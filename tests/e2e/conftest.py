@@ -9,7 +9,7 @@ import threading
 
 import pytest
 
-from harness import actors, attempts, cpu_times, denials, durations, lab, scheduling, tap, town
+from harness import actors, attempts, cpu_times, denials, durations, lab, scheduling, selection, tap, town
 
 # Even under PYTHONDONTWRITEBYTECODE: without the cache, every worker spends seconds rewriting assertions.
 sys.dont_write_bytecode = False
@@ -25,9 +25,13 @@ def pytest_addoption(parser):
     parser.addoption("--workers", type=int, help="give aegislb this many workers wherever lab.workers() is used")
     parser.addoption("--record-durations", action="store_true", help="update harness/durations.txt")
     parser.addoption("--cpu-times", metavar="FILE", help="write the test functions to FILE, ranked by CPU time")
+    parser.addoption("--choose", metavar="FILE", help="with a traced build: write what is to run under ASan to FILE")
+    parser.addoption("--only", metavar="FILE", help="run only the folders, files and tests that FILE names")
 
 
 def pytest_ignore_collect(collection_path, config):
+    if config.getoption("--choose") and collection_path.parent.name in selection.ALWAYS:
+        return True
     if collection_path.name.startswith("test_"):
         return (collection_path.parent.name == "deployment") != config.getoption("--deployment") or None
 
@@ -44,6 +48,13 @@ def pytest_configure(config):
     config.pluginmanager.register(denials)
     if config.getoption("--cpu-times"):
         config.pluginmanager.register(cpu_times.Ranking(config.getoption("--cpu-times")))
+    if config.getoption("--only"):
+        config.pluginmanager.register(selection.Only(config.getoption("--only")))
+    if config.getoption("--choose") and not config.getoption("--collect-only"):
+        if not config.getoption("numprocesses", 0):
+            config.pluginmanager.register(selection.Tracer())
+        if not hasattr(config, "workerinput"):
+            config.pluginmanager.register(selection.Chooser(config.getoption("--choose")))
     if hasattr(config, "workerinput"):
         os.setsid()  # where Linux divides CPU time between sessions, a test with many threads then starves no other
         return

@@ -3,7 +3,7 @@ SYSTEM_TESTS = tests/e2e/run.sh
 TESTS += $(SYSTEM_TESTS)
 dist_check_SCRIPTS += tests/e2e/run.sh
 EXTRA_DIST += $(e2e_files) tests/e2e/harness/labs/h3client.c tests/e2e/harness/peers/h3swarm.c
-EXTRA_DIST += tests/e2e/harness/clock_shift.c tests/e2e/harness/slow_clock.c
+EXTRA_DIST += tests/e2e/harness/reached.c tests/e2e/harness/clock_shift.c tests/e2e/harness/slow_clock.c
 EXTRA_DIST += tests/e2e/harness/labs/sandbox_probe.c tests/e2e/sandbox/outer_filter.c
 EXTRA_DIST += tests/e2e/harness/labs/folder_probe.c tests/e2e/files/without_landlock.c
 

@@ -110,11 +110,13 @@ def test_out_of_descriptors_it_pauses_and_goes_on(site):
     """One line says so, no processor time is burnt, what is open goes on, what waited is served."""
     balancer = start(site, workers=1, timeouts='connect = "60s";', prefix=("prlimit", "--nofile=64:64"))
     with contextlib.ExitStack() as stack:
-        connections = opened(stack, 60)
+        # Each sends its hello at once. Clients that are silent for a second are accepted anyway, and they would take
+        # the descriptors that the first ones need for their server.
+        connections = [opened(stack, 1)[0] for _ in range(60)]
         balancer.wait_log("(?i)descriptors")
         wait_until(lambda: len(select.select(connections, [], [], 0)[0]) >= 8, what="the first to be served")
-        served = [s for s in connections if is_served(s, 0.1)]
-        assert 8 <= len(served) < 60
+        served = select.select(connections, [], [], 0)[0]
+        assert 8 <= len(served) < 60 and all(is_served(s, 10) for s in served)
         before = balancer.cpu_seconds()
         time.sleep(1)  # the span that is measured
         assert_within(balancer.cpu_seconds() - before, 0.2, "CPU seconds while idle")
@@ -126,9 +128,11 @@ def test_out_of_descriptors_it_pauses_and_goes_on(site):
         waiting = [s for s in connections if s not in served]
         while served:
             served.pop().close()
-        for s in waiting:  # only about nine fit at a time, so each makes room for a later one
-            assert is_served(s, 10)
-            s.close()
+        while waiting:  # only about nine fit at a time, so each makes room for another
+            for s in wait_until(lambda: select.select(waiting, [], [], 0.1)[0], what="a waiting client to be served"):
+                assert is_served(s, 10)
+                waiting.remove(s)
+                s.close()
     with connect() as s:
         s.sendall(HELLO)
         assert is_served(s, 10)

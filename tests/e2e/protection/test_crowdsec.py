@@ -88,7 +88,8 @@ def test_scanners_are_banned_and_visitors_are_not(lab, log_format):
     crowdsec = start_both(lab, log_format)
     assert crowdsec.synced() == set()
 
-    for kind in ("css", "js", "png", "woff2", "avif", "mjs", "json"):
+    # The file type is judged after the line is parsed, so one format is enough for the whole list.
+    for kind in ("css", "js", "png", "woff2", "avif", "mjs", "json") if log_format == "text" else ("avif",):
         assert {lab.visit(f"/site/{i}.{kind}?v=1", BROWSER, VISITOR).status for i in range(70)} == {200}
     assert {lab.visit(f"/missing{i}.png", BROWSER, VISITOR).status for i in range(15)} == {404}
     assert scan(lab, VISITOR, paths=3) == {404} and open_websocket(lab, VISITOR) == 400

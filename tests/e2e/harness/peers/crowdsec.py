@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shutil
+import sqlite3
 import subprocess
 from pathlib import Path
 
@@ -20,6 +21,9 @@ FILES, PAGE = TOP / "contrib/crowdsec", TOP / "doc/crowdsec.md"
 ROOT = Path(shutil.which("crowdsec") or "/usr/bin/crowdsec").resolve().parents[2]
 SHARE = ROOT / "usr/share/crowdsec"
 needs_crowdsec = pytest.mark.skipif(not (SHARE / "hub").exists(), reason="Debian's crowdsec is not on the PATH")
+
+# The bcrypt hash of "test" at the lowest cost. Each run of cscli logs in.
+CHEAP_HASH = "$2b$04$.7mhPfzEOWuIQ.NeW3hMYemV8ZFByXU.HOLN/q9wkFVIN5HNkxz3i"
 
 CONFIG = """
 common: {{log_media: stdout, log_level: info}}
@@ -85,9 +89,9 @@ class CrowdSec(Feed):
         shutil.copytree(SHARE / "data", folder / "data")
         repair = block("path_traversal").replace(" /var/lib/crowdsec/", f" {folder}/")
         self.shell(repair.replace("/usr/share/crowdsec", str(SHARE)))
-        shutil.copytree(ROOT / "etc/crowdsec/patterns", self.etc / "patterns")
-        for name in ("profiles.yaml", "simulation.yaml"):
-            shutil.copy(ROOT / "etc/crowdsec" / name, self.etc)
+        (self.etc / "patterns").mkdir()  # the other patterns are unused, and take a second to compile
+        for name in ("profiles.yaml", "simulation.yaml", "patterns/linux-syslog", "patterns/nginx"):
+            shutil.copy(ROOT / "etc/crowdsec" / name, self.etc / name)
         self.enable("base-http-scenarios")
         for name in ("syslog-logs", "dateparse-enrich", *([] if private_addresses else ["whitelists"])):
             self.link(next(SHARE.glob(f"hub/parsers/*/crowdsecurity/{name}.yaml")))
@@ -96,7 +100,9 @@ class CrowdSec(Feed):
         (self.etc / "config.yaml").write_text(
             CONFIG.format(etc=self.etc, folder=folder, hub=SHARE / "hub", port=free_port()))
         write_program(self.bin / "cscli", f'exec {ROOT}/usr/bin/cscli -c {self.etc}/config.yaml "$@"')
-        self.shell(f"cscli machines add test --auto --file {self.etc}/local_api_credentials.yaml")
+        self.shell(f"cscli machines add test --password test --file {self.etc}/local_api_credentials.yaml")
+        with contextlib.closing(sqlite3.connect(folder / "data/crowdsec.db")) as database, database:
+            database.execute("UPDATE machines SET password = ?", [CHEAP_HASH])
 
     def link(self, item):
         """Enables an item of the offline hub, as the package's postinst does."""

@@ -1,6 +1,5 @@
 """A message that advises weakening a guard must say whom that admits. This reads every string of the C sources."""
 
-import functools
 import re
 from pathlib import Path
 
@@ -33,7 +32,7 @@ WEAKENINGS = [
 ]
 
 
-@functools.cache
+@pytest.fixture(scope="module")
 def messages():
     found = []
     for path in *TOP.glob("src/**/*.[ch]"), *TOP.glob("lib/**/*.[ch]"):
@@ -45,19 +44,19 @@ def messages():
 
 
 @pytest.mark.parametrize("weakening", WEAKENINGS)
-def test_advice_says_whom_it_admits(weakening):
-    advice = [(path, text) for path, text in messages() if re.search(weakening, text)]
+def test_advice_says_whom_it_admits(messages, weakening):
+    advice = [(path, text) for path, text in messages if re.search(weakening, text)]
     assert advice, "the wording has changed, so update the pattern"
     silent = [f"{path}: {text}" for path, text in advice if not re.search(WHOM, text, re.I)]
     assert not silent, "\n".join(silent)
 
 
-def test_no_advice_opens_a_guard_completely():
+def test_no_advice_opens_a_guard_completely(messages):
     reckless = r"chmod (0?666|0?777|[ao]\+)|setenforce|--privileged|(disable|turn off) the firewall|0\.0\.0\.0/0"
-    assert not [message for message in messages() if re.search(reckless, message[1])]
+    assert not [message for message in messages if re.search(reckless, message[1])]
 
 
-def test_advice_to_publish_files_says_that_all_of_them_must_be_public():
-    advice = [(path, text) for path, text in messages() if re.search(r"chmod (-\w+ )+(0?666|0?777|[ao]\+)", text)]
+def test_advice_to_publish_files_says_that_all_of_them_must_be_public(messages):
+    advice = [(path, text) for path, text in messages if re.search(r"chmod (-\w+ )+(0?666|0?777|[ao]\+)", text)]
     assert advice, "the wording has changed, so update the pattern"
     assert not [(path, text) for path, text in advice if not re.search("(whole folder|all of it) is public", text)]

@@ -78,6 +78,11 @@ def metric(name, labels=""):
                          ask("/metrics")[2], re.M)[1])
 
 
+def await_state(state):
+    """This takes up to a minute, so it polls slowly. Clock.skip() would restart the silence, as a stall does."""
+    wait_until(lambda: metric(state) or time.sleep(0.5), 100, f"the server to be {state}")
+
+
 def health(node):
     return next(entry for entry in json.loads(ctl(node, "--json", "status").stdout)["health"] if entry["server"] == "a")
 
@@ -129,7 +134,7 @@ def test_a_hung_server_without_sibling_and_its_abandoned_requests(shop):
     visit_until(lambda: metric("sessions_total") > 5, "healthy requests")
     shop.running.clear()
     with send(), send(), send():
-        wait_until(lambda: metric("hung"), 100, "the hang")
+        await_state("hung")
     wait_until(lambda: metric("abandoned_total") == 3, 20, "the abandoned requests")
     assert health(node)["abandoned"] == 3 and node.stat("a", "eresp", "shop") == "0"
     assert re.search(r"ABANDONED\nshop .* ms +3\n  a .* ms +3\n", ctl(node).stdout)
@@ -147,7 +152,7 @@ def test_the_dashboard_shows_a_silent_server(shop, tmp_path, servers, state, ton
     shop.running.clear()
     with send(), send():
         time.sleep(2)
-    wait_until(lambda: metric(state), 100, state)
+    await_state(state)
     with dashboard_lab.chromium(tmp_path) as browser:
         browser.open()
         browser.wait(f'.edge-{tone}[data-key="backend shop"]', f"a {state}")

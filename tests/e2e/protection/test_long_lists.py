@@ -33,7 +33,9 @@ def run(*command):
 @pytest.mark.parametrize("key", ["allow", "deny"])
 @pytest.mark.parametrize("place", ["route", "middleware", "listener", "stream"])
 def test_a_long_list_is_applied(tmp_path, place, key):
-    networks = country(100_000 if (place, key) == ("route", "allow") else COUNT)
+    full_length = {("route", "allow"): 100_000, ("middleware", "deny"): COUNT, ("listener", "allow"): COUNT,
+                   ("stream", "deny"): COUNT}  # once for each place, and twice for each key
+    networks = country(full_length.get((place, key), 10_000))
     (tmp_path / "list").write_text(setting(key, [*networks, VISITOR]))
 
     def at(name):

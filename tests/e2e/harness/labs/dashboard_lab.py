@@ -23,6 +23,13 @@ PASSWORD = "sécret: 1"
 URL = f"http://{BALANCER}:8081/"
 WORKING, REJECTING, CRASHING, STOPPED = range(3000, 3004)  # the ports of start_sites(): 200, 400, 500 and no listener
 
+# These save CPU time. Without them, Chromium renders its own address bar even when headless, and starts a
+# renderer process for each navigation.
+CHEAP_CHROMIUM = ("--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,"
+                  "PreloadTopChromeWebUI,SpareRendererForSitePerProcess,BackForwardCache,RenderDocument,"
+                  "ProactivelySwapBrowsingInstance,OptimizationHints,MediaRouter,Translate",
+                  "--disable-site-isolation-trials", "--process-per-site", "--disable-software-rasterizer")
+
 
 def write_users(folder: Path, *names: str, password: str = PASSWORD) -> Path:
     digest = subprocess.run(["openssl", "passwd", "-5", password], capture_output=True, text=True, check=True).stdout
@@ -153,10 +160,12 @@ def chromium(folder: Path) -> Iterator[Browser]:
     options = webdriver.ChromeOptions()
     options.binary_location = shutil.which("chromium")
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-    options.add_experimental_option("prefs", {"credentials_enable_service": False})
+    options.add_experimental_option("prefs", {
+        "credentials_enable_service": False,
+        "session.restore_on_startup": 4, "session.startup_urls": ["about:blank"]})  # the new tab page is costly
     for argument in ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-proxy-server",
                      "--disable-background-networking", "--disable-component-update", "--disable-extensions",
-                     "--disable-sync", "--no-first-run", f"--user-data-dir={folder}/profile",
+                     "--disable-sync", "--no-first-run", f"--user-data-dir={folder}/profile", *CHEAP_CHROMIUM,
                      f"--host-resolver-rules=MAP *.test {BALANCER}, MAP * ~NOTFOUND, EXCLUDE {BALANCER}"]:
         options.add_argument(argument)
     service = webdriver.chrome.service.Service(shutil.which("chromedriver"))

@@ -24,6 +24,7 @@ from harness.lab import SLOW, inside, wait_until
 from harness.labs.acme_lab import Pebble
 from harness.labs.cluster.acme_cluster import CA_ADDRESS, CLUSTER, AcmeCluster, has_private_key
 from harness.labs.cluster.shared_lab import TLS, Cluster, web
+from harness.labs.dashboard_lab import CHEAP_CHROMIUM
 from harness.labs.installed_lab import TOP
 from harness.town import VIP
 
@@ -33,11 +34,11 @@ HOST = "aegisagent.ai"
 
 @pytest.fixture
 def labs(towns):
-    """Like the labs of test_acme_cluster.py, but `group` is the whole `acme` group."""
+    """Like the labs of test_acme_cluster.py, but `group` is the whole `acme` group. Pebble needs lab.ca.start()."""
     made = []
 
     def make(group=INTERNAL, **options):
-        made.append(lab := AcmeCluster(towns, "http-01", group=group, **options))
+        made.append(lab := AcmeCluster(towns, "http-01", group=group, pebble={"running": False}, **options))
         for node in lab.nodes:
             node.template = re.sub(r"^acme = .*", "$group", node.template, flags=re.M)
         lab.public = f'acme = {{ agree_tos = true; directory = "{lab.ca.directory}"; ca = "{lab.ca.ca_file}"; }};'
@@ -77,7 +78,7 @@ def problems(node):
 
 
 @contextlib.contextmanager
-def handshakes(connect):
+def handshakes(connect, pause=0.005):
     """Calls `connect` in a loop during the block, and requires every call to succeed."""
     results, done = [], threading.Event()
 
@@ -87,7 +88,7 @@ def handshakes(connect):
                 results.append(bool(connect()))
             except OSError as error:
                 results.append(repr(error))
-            time.sleep(0.005)
+            time.sleep(pause)
     thread = threading.Thread(target=repeat)
     thread.start()
     try:
@@ -132,6 +133,7 @@ def test_with_a_public_ca_only_private_names_are_internal(labs):
 def test_a_private_acme_server_keeps_its_private_names(labs):
     lab = labs(backends=1, hosts=["nas.local"])
     node, = lab.nodes
+    lab.ca.start()
     node.start(group=lab.public).wait_state("valid")
     assert node.served("nas.local", lab.trust())
     refusal = show_ca(node)
@@ -219,6 +221,7 @@ def test_root_survives_a_lost_node_a_restore_and_a_downgrade(labs, tmp_path):
         node.store.unlink()
     shutil.copy(backup, first.store)
     first.program = str(release.built_tree() / "aegislb")
+    lab.ca.start()
     first.start(group=lab.public)
     wait_until(lambda: first.store.read_text() != Path(backup).read_text(), 30, "the latest release to save its file")
     first.end()
@@ -245,6 +248,7 @@ def test_lost_root_is_reported_before_and_after_its_replacement(labs):
 def test_damage_from_before_the_first_use_is_no_lost_root(labs):
     lab = labs(backends=1)
     node, = lab.nodes
+    lab.ca.start()
     node.start(group=lab.public).wait_state("valid")
     node.end()
     node.store.write_text(node.store.read_text() + "damage\n")
@@ -283,7 +287,8 @@ def test_wrong_clock_of_one_node_does_not_spoil_its_peer(labs):
     lab = labs().start()
     good, wrong = lab.nodes
     issued, root = lab.wait_shared(), root_of(good)
-    with handshakes(lambda: good.served(trust=trust(root))):
+    context = trust(root)
+    with handshakes(lambda: good.served(trust=context), pause=0.05):
         wrong.end()
         start_ahead(wrong)
         wait_until(lambda: "ca_clocks_differ" in problems(good), 60, "the problem")
@@ -304,7 +309,6 @@ def test_certificate_of_a_removed_file_serves_until_the_order_succeeds(labs, tmp
     either = ssl.create_default_context(cadata=write_certificate(pem))
     key_line = pem.read_text().split("PRIVATE KEY-----\n")[1][:60]
     old = node.start(tls=f'certificates = ["{pem}"];').served("www.example.org", either)
-    lab.ca.stop()
     if renamed:
         node.template = node.template.replace('"websecure"', '"front"')
     with handshakes(lambda: node.served("www.example.org", either)):
@@ -383,7 +387,7 @@ def test_chromium_trusts_the_root_after_the_commands_of_the_manual(labs, tmp_pat
 
     def page():
         return run("chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
-                   "--disable-background-networking", "--no-proxy-server", "--dump-dom",
+                   "--disable-background-networking", "--no-proxy-server", "--dump-dom", *CHEAP_CHROMIUM,
                    f"--host-resolver-rules=MAP {HOST} {node.address}, MAP * ~NOTFOUND", f"https://{HOST}/")
 
     node, = labs(backends=1).start().nodes

@@ -7,6 +7,7 @@ call end(). AEGISLB_PEBBLE names a folder with other builds of pebble and pebble
     cloudflare = Cloudflare(machine, ca.dns, ["example.org"])
 """
 
+import functools
 import json
 import os
 import re
@@ -31,6 +32,11 @@ def program(name):
     if not path:
         pytest.skip(f"{name} is not installed")
     return path
+
+
+@functools.cache
+def usage_of(binary):
+    return subprocess.run([binary, "-h"], capture_output=True, text=True).stderr
 
 
 def request(machine, url, body=None, trust=None):
@@ -63,7 +69,7 @@ class ChallengeDns:
     def __init__(self, machine, address, folder, default_ip, port=8053):
         self.machine, self.resolver, self.api = machine, f"{address}:{port}", f"http://{address}:8055"
         binary = program("pebble-challtestsrv")
-        usage = subprocess.run([binary, "-h"], capture_output=True, text=True).stderr
+        usage = usage_of(binary)
         unused = [f"-{name}=" for name in ("http01", "https01", "tlsalpn01", "doh") if f"  -{name} " in usage]
         self.process = Process(machine, folder, binary, *unused, "-defaultIPv4", default_ip, "-defaultIPv6=",
                                "-dnsserver" if "  -dnsserver " in usage else "-dns01", self.resolver,
@@ -109,11 +115,12 @@ class Pebble:
 
     `config` goes into Pebble's configuration, for example certificateValidityPeriod=SECONDS. Pebble keeps its state in
     memory: after stop() and start(), it has a new root and knows no account. Even with reuse=0, it reuses 1 valid
-    authorization in 100, and that order needs no challenge.
+    authorization in 100, and that order needs no challenge. Each start costs two RSA keys, so a test that may not need
+    the CA passes running=False.
     """
 
     def __init__(self, machine, address, folder, default_ip="127.0.0.1", bad_nonces=15, reuse=0, dns_port=8053,
-                 **config):
+                 running=True, **config):
         folder.mkdir(exist_ok=True)
         self.machine, self.address, self.folder = machine, address, folder
         self.directory = f"https://{address}:14000/dir"
@@ -130,7 +137,9 @@ class Pebble:
             "tlsPort": 443, "certificate": self.ca_file, "privateKey": self.key_file, "keyAlgorithm": "ecdsa",
             "retryAfter": {"authz": 1, "order": 1}, **config}}))
         self.dns = ChallengeDns(machine, address, folder / "dns", default_ip, dns_port)
-        self.start()
+        self.process = None
+        if running:
+            self.start()
 
     def start(self):
         self.process = Process(self.machine, self.folder, self.binary, "-config", str(self.folder / "pebble.json"),
@@ -139,7 +148,8 @@ class Pebble:
             await_port(self.process, self.machine, self.address, port)
 
     def stop(self):
-        self.process.kill()
+        if self.process:
+            self.process.kill()
 
     def root(self):
         """Returns the path of the root that verifies the certificates issued since start()."""

@@ -6,6 +6,7 @@ import shutil
 import socket
 import ssl
 import subprocess
+import time
 from pathlib import Path
 from string import Template
 
@@ -175,11 +176,13 @@ class AcmeCluster:
     def wait_shared(self, other_than=None, seconds=60):
         """Waits until the running nodes have valid certificates and serve the same one. Returns it."""
         def agreed():
+            time.sleep(min((time.monotonic() - began) / 10, 0.5))  # each poll costs a handshake with every node
             nodes = [node for node in self.nodes if node.running()]
             if any(order["state"] != "valid" for node in nodes for order in node.orders()):
                 return None
             served = {node.served() for node in nodes}
             return len(served) == 1 and other_than not in served and served.pop()
+        began = time.monotonic()
         return wait_until(agreed, seconds, "one valid certificate on all nodes")
 
     def curl(self, address, *hosts):

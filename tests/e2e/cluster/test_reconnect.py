@@ -12,17 +12,13 @@ from harness import release
 from harness.lab import SLOW, wait_until
 from harness.labs import h3_lab
 from harness.labs.cluster.forward_lab import A, B, PORTS, applications, forward_labs, route, routes
+from harness.labs.dashboard_lab import CHEAP_CHROMIUM
 from harness.peers.moody_server import Handler, Mood
 
 VERSIONS = [1, 2, *[3] * h3_lab.is_built_in()]
 CHECK = f"""health = {{ type = "https"; host = "{A}"; path = "/health";
                        interval = "200ms"; timeout = "20s"; fall = 2; }};"""
 LOAD = 'return [document.body.innerText, performance.getEntriesByType("navigation")[0].nextHopProtocol]'
-# Without these flags, Chromium renders its own address bar, and sets up a new renderer for each reload.
-LEAN = ("--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,PreloadTopChromeWebUI,"
-        "SpareRendererForSitePerProcess,BackForwardCache,RenderDocument,ProactivelySwapBrowsingInstance,"
-        "OptimizationHints,MediaRouter,Translate", "--disable-extensions",
-        "--disable-site-isolation-trials", "--process-per-site", "--disable-software-rasterizer")
 
 
 class Echo(Handler):
@@ -94,7 +90,8 @@ def test_browser_leaves_the_node(labs, tmp_path, protocol):
         pytest.skip("built without HTTP/3: sh contrib/packages http3")
     lab = start(labs())
     flag = {"http/1.1": ["--disable-http2"], "h3": [f"--origin-to-force-quic-on={A}:443"]}.get(protocol, [])
-    with chromium(tmp_path / "chromium", lab.authority.pem, *LEAN, *flag, *["--disable-quic"] * (protocol != "h3"),
+    with chromium(tmp_path / "chromium", lab.authority.pem, *CHEAP_CHROMIUM, *flag,
+                  *["--disable-quic"] * (protocol != "h3"),
                   f"--host-resolver-rules=MAP {A} {lab.address}, MAP * ~NOTFOUND") as browser:
         def reload():
             browser.refresh()

@@ -28,7 +28,8 @@ WORKING, REJECTING, CRASHING, STOPPED = range(3000, 3004)  # the ports of start_
 CHEAP_CHROMIUM = ("--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,"
                   "PreloadTopChromeWebUI,SpareRendererForSitePerProcess,BackForwardCache,RenderDocument,"
                   "ProactivelySwapBrowsingInstance,OptimizationHints,MediaRouter,Translate",
-                  "--disable-site-isolation-trials", "--process-per-site", "--disable-software-rasterizer")
+                  "--disable-site-isolation-trials", "--process-per-site", "--disable-software-rasterizer",
+                  "--disable-extensions")
 
 
 def write_users(folder: Path, *names: str, password: str = PASSWORD) -> Path:
@@ -164,7 +165,7 @@ def chromium(folder: Path) -> Iterator[Browser]:
         "credentials_enable_service": False,
         "session.restore_on_startup": 4, "session.startup_urls": ["about:blank"]})  # the new tab page is costly
     for argument in ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-proxy-server",
-                     "--disable-background-networking", "--disable-component-update", "--disable-extensions",
+                     "--disable-background-networking", "--disable-component-update",
                      "--disable-sync", "--no-first-run", f"--user-data-dir={folder}/profile", *CHEAP_CHROMIUM,
                      f"--host-resolver-rules=MAP *.test {BALANCER}, MAP * ~NOTFOUND, EXCLUDE {BALANCER}"]:
         options.add_argument(argument)

@@ -3,6 +3,8 @@
 import contextlib
 import http.server
 import json
+import select
+import socket
 import socketserver
 import ssl
 import sys
@@ -25,6 +27,7 @@ class ThreadedServer(socketserver.ThreadingTCPServer):
 
     allow_reuse_address = daemon_threads = True
     request_queue_size = 128
+    acceptor = None
 
     def __init__(self, address, handler, tls=None, machine=None, **attributes):
         with inside(machine) if machine else contextlib.nullcontext():
@@ -33,14 +36,34 @@ class ThreadedServer(socketserver.ThreadingTCPServer):
         vars(self).update(attributes)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
-        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+        self.stop_sender, stop_receiver = socket.socketpair()
+        self.acceptor = threading.Thread(target=self.accept_until, args=(stop_receiver,), daemon=True)
+        self.acceptor.start()
+
+    def accept_until(self, stop_receiver):
+        """Unlike serve_forever(), this does not wake up while it is idle, and it stops at once."""
+        with stop_receiver:
+            poller = select.poll()
+            for sock in self.socket, stop_receiver:
+                poller.register(sock, select.POLLIN)
+            while stop_receiver.fileno() not in dict(poller.poll()):
+                self._handle_request_noblock()
+
+    def shutdown(self):
+        if self.acceptor:
+            with contextlib.suppress(OSError), self.stop_sender:  # it may have stopped already
+                self.stop_sender.shutdown(socket.SHUT_WR)
+            self.acceptor.join()
+
+    def server_close(self):
+        self.shutdown()
+        super().server_close()
 
     def handle_error(self, *arguments):
         if not isinstance(sys.exc_info()[1], OSError):  # tests kill clients
             super().handle_error(*arguments)
 
     def end(self):
-        self.shutdown()
         self.server_close()
 
     def __exit__(self, *_):

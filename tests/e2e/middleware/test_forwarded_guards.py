@@ -54,7 +54,7 @@ def client(request, lab):
 @pytest.mark.parametrize("guard", GUARDS)
 def test_no_spelling_of_a_path_evades_a_forwarded_route(lab, client, guard):
     status = GUARDS[guard][1] or 200
-    results = {path: client.request(guard, path, length=2 * (status == 413)) for path in SPELLINGS + UNRESOLVED}
+    results = client.request_all(guard, SPELLINGS + UNRESOLVED, length=2 * (status == 413))
     assert results["/admin/s"]["status"] == status
     assert {path: result for path, result in results.items() if result["status"] != 400
             and (result["status"], result.get("x-guarded")) != (status, "yes")} == {}

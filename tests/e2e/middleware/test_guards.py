@@ -222,7 +222,7 @@ def plain(port, host, target, headers=None, body=None, source="127.0.0.1"):
 @pytest.mark.parametrize("guard", GUARDS)
 def test_no_spelling_of_a_path_evades_a_route(client, guard):
     status = GUARDS[guard][1] or 200
-    results = {path: client.request(guard, path, length=2 * (status == 413)) for path in SPELLINGS + UNRESOLVED}
+    results = client.request_all(guard, SPELLINGS + UNRESOLVED, length=2 * (status == 413))
     assert results["/admin/s"]["status"] == status
     assert {path: result for path, result in results.items() if result["status"] != 400
             and (result["status"], result.get("x-guarded")) != (status, "yes")} == {}
@@ -322,7 +322,7 @@ def unguarded(client, guard, host, paths):
     status = GUARDS[guard][1]
     if not status:  # a rewritten request gets the limit without the mark; see test_rewrite_guards.py
         paths = [path for path in paths if not path.startswith(("/api", "/v1", "/raw"))]
-    results = {path: client.request(f"{host}-{guard}", path, length=2 * (status == 413)) for path in paths}
+    results = client.request_all(f"{host}-{guard}", paths, length=2 * (status == 413))
     return {path: result["body"] for path, result in results.items()
             if result["status"] == 200 and (status or result.get("x-guarded") != "yes")}
 
@@ -381,6 +381,7 @@ def test_redirect_listener(sites, guard):
 @pytest.mark.parametrize("protocol", ["h1", "h2"])
 def test_two_nodes(sites, protocol, guard):
     balancer, second = (Client(protocol, node.port, sites.folder) for node in (sites.balancer, sites.nodes[1]))
+    balancer.shares_connections = False  # so that the requests reach both nodes
     for client in balancer, second:
         assert unguarded(client, guard, "path", spellings(client, "")) == {}
     assert status_of(second, guard, "path", "/public") == 200

@@ -14,14 +14,13 @@ from harness.cases.access_generator import (A, B, IDENTITY_HEADERS, LISTS, LOGIN
 from harness.examples import output_of
 from harness.lab import wait_until
 from harness.labs.access.access_lab import AccessLab
-from harness.labs.access.doors_lab import Named, doors_in
+from harness.labs.access.doors_lab import Crowd, Named, doors_in
 from harness.labs.access.guards_lab import serving
 from harness.labs.middleware_lab import Handler
 
 USERS = {"staff": ["alice", "bob"], "admins": ["alice", "dave"]}
 HASH = output_of("openssl", "passwd", "-5", "-salt", "pepper", "secret").strip()
 FORGED = dict.fromkeys(IDENTITY_HEADERS.values(), "forged")
-# Each request has a random address, because an address may try only 20 wrong passwords.
 OUTSIDE = ["198.51.100.{}", "203.0.113.{}", "2001:db8:{}::1"]
 INSIDE = ["100.64.0.{}", "10.0.0.{}", "fd00:{}::1"]
 WIDE = {"0.0.0.0/0", "::/0", "2000::/3"}
@@ -94,6 +93,7 @@ class Trial:
 
     def __init__(self, lab, rng, has_container, counts):
         self.lab, self.rng, self.counts, self.faults = lab, rng, counts, {}
+        self.crowd = Crowd(lab)
         self.routers = random_routers(rng) if has_container else []
         if has_container:
             self.start_container()
@@ -132,7 +132,7 @@ class Trial:
         return self.rng.choice(patterns).format(self.rng.randrange(1, 255))
 
     def visit(self, host, target, visitor):
-        response = self.lab.visit(target, visitor.headers() | FORGED, visitor.client, host)
+        response = self.crowd.visit(target, visitor.headers() | FORGED, visitor.client, host)
         server = response.seen.get("application")
         for header in {IDENTITY_HEADERS.get(rule) for route in self.all.values() if route.destination() == server
                        for rule in route.rules} - {None}:
@@ -226,10 +226,11 @@ class Trial:
                             f"{client} gets past {route.name} with {host}{target}, through {taken and taken.name}")
 
     def run(self):
-        self.compare_requests()
-        self.replay_findings()
-        if not self.findings and not any(route.is_public for route in self.routes):
-            self.try_spellings()
+        with self.crowd:
+            self.compare_requests()
+            self.replay_findings()
+            if not self.findings and not any(route.is_public for route in self.routes):
+                self.try_spellings()
         return "\n".join([*self.faults.values(), "in", self.description]) if self.faults else ""
 
 

@@ -23,7 +23,7 @@ def observe(lab, routes, requests):
     lab.daemon.write(lab.text(*(site.removesuffix(paths()) for site in sites_of(routes)), top=TOP))
     if lab.daemon.ask("reload").strip():
         return None
-    return [lab.visit(**request) for request in requests]
+    return lab.visit_all(requests)
 
 
 def replaces(route, rule):

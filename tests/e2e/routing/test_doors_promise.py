@@ -30,8 +30,8 @@ def test_no_silent_door(network, tmp_path, seed):
             for door in doors:
                 assert lab.replay(door, BOB).seen.get("x-line") == str(door.line), door
                 counts["examples"] += 1
-            for request in rng.sample(REQUESTS, 60):
-                seen = lab.visit(**request).seen
+            requests = rng.sample(REQUESTS, 60)
+            for request, (_, _, seen) in zip(requests, lab.visit_all(requests)):
                 counts["stopped"] += not seen
                 taken = seen and routes[int(seen["x-line"]) - 3]
                 for guard in (r for r in routes if taken and r.guard and r.covers(request, taken)):

@@ -45,7 +45,10 @@ def running(lab):
 @contextlib.contextmanager
 def refusing_strangers(lab):
     def visit():
-        return {status for _ in iter(done.is_set, True) for status in lab.statuses(PROTECTED)}
+        statuses = set(lab.statuses(PROTECTED))
+        while not done.wait(0.05):
+            statuses.update(lab.statuses(PROTECTED))
+        return statuses
     done = Event()
     with ThreadPoolExecutor(2) as pool:
         visitors = [pool.submit(visit) for _ in range(2)]
@@ -57,9 +60,10 @@ def refusing_strangers(lab):
 
 
 def assert_protected(lab):
-    for _ in range(16):
-        assert lab.statuses(PROTECTED) == [401] * 3
-        assert lab.statuses(PROTECTED, BOB) + lab.statuses("/ /style.css") == [200] * 5
+    requests = [dict(target=target, headers=headers) for headers in ({}, BOB) for target in PROTECTED.split()]
+    for _ in range(16):  # each connection may reach another worker
+        responses = lab.visit_all([*requests, dict(target="/"), dict(target="/style.css")])
+        assert [response.status for response in responses] == [401] * 3 + [200] * 5
 
 
 def test_reload_and_recreated_container_let_no_stranger_in(lab):

@@ -28,12 +28,15 @@ def written(rule):
                                    'match = { path_regex = "^/admin(/|$)"; };'])
 @pytest.mark.parametrize("rule, status", [("PASSWORD", 401), ("VPN", 403), ("BLOCK", 403)])
 def test_rule_covers_each_spelling_and_no_other_name(lab, where, rule, status):
+    def statuses(targets, **how):
+        return {response.status for response in lab.visit_all(dict(how, target=target) for target in targets.split())}
+
     for sites in written(f"{where} {rule}"):
         assert lab.load(*sites) == []
-        assert set(lab.statuses(SPELLINGS)) == {status}
-        assert set(lab.statuses(ENCODED)) <= {status, 400}
-        assert set(lab.statuses(OTHERS)) == {200}
-        assert set(lab.statuses(SPELLINGS, BOB, INSIDER)) == {403 if rule == "BLOCK" else 200}
+        assert statuses(SPELLINGS) == {status}
+        assert statuses(ENCODED) <= {status, 400}
+        assert statuses(OTHERS) == {200}
+        assert statuses(SPELLINGS, headers=BOB, client=INSIDER) == {403 if rule == "BLOCK" else 200}
 
 
 def test_exact_rule_covers_the_final_slash_but_nothing_below(lab):

@@ -59,8 +59,7 @@ def observe(lab, sites, top, requests):
     lab.load(*sites, top=top)
     if "discovery" in top:
         wait_until(has_containers, 30, "the containers")
-    responses = [lab.visit(**request) for request in requests]
-    return [(r.status, r.seen.get("application"), r.seen.get("x-line")) for r in responses]
+    return [(r.status, r.seen.get("application"), r.seen.get("x-line")) for r in lab.visit_all(requests)]
 
 
 def compare(rng, lab, top, counts):

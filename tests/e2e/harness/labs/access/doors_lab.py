@@ -3,9 +3,12 @@
 import base64
 import collections
 import contextlib
+import copy
 import http.client
+import itertools
 import json
 import re
+import select
 import socket
 import subprocess
 
@@ -28,6 +31,8 @@ WORDS = {
 }
 Response = collections.namedtuple("Response", "status headers seen")
 Door = collections.namedtuple("Door", "line text")
+LOGINS_PER_ADDRESS = 8  # an address may try only 20 wrong passwords
+FIRST_CA = []  # the first authority of this process, and the contents of its files
 
 
 class Named(Echo):
@@ -52,14 +57,65 @@ def doors_in(output, mark):
     return [Door(int(line), text) for line, text in found]
 
 
+def ca_with_site(folder):
+    """Returns an authority that has issued site.pem. Later labs get copies of the first one's files."""
+    if not FIRST_CA:
+        ca = Ca(folder, "ca")
+        ca.issue("site", "server")
+        names = "ca.cnf ca.index ca.crt ca.key site.crt site.key site.pem".split()
+        FIRST_CA.extend([copy.copy(ca), {name: ca.read(name) for name in names}])
+        return ca
+    ca, files = copy.copy(FIRST_CA[0]), FIRST_CA[1]
+    ca.folder = folder
+    for name, text in files.items():
+        (folder / name).touch(0o600 if name.endswith(".key") else 0o666)
+        (folder / name).write_text(text)
+    return ca
+
+
+def write_request(sock, target, headers, host, method, body=""):
+    fields = {"Host": host, "Content-Length": len(body), **(headers or {})}
+    sock.sendall("\r\n".join([f"{method} {target} HTTP/1.1", *(f"{k}: {v}" for k, v in fields.items()), "",
+                              body]).encode())
+
+
+def read_response(sock):
+    with http.client.HTTPResponse(sock) as response:
+        response.begin()
+        body = response.read()
+        return Response(response.status, joined(response.headers), json.loads(body) if body[:1] == b"{" else {})
+
+
+class Crowd(contextlib.ExitStack):
+    """Visitors who share connections, because a handshake costs several times as much as a request.
+
+    A request comes from the network of its `client`. The last number of the address differs for each connection.
+    """
+
+    def __init__(self, lab):
+        super().__init__()
+        self.lab, self.sockets, self.logins = lab, {}, collections.Counter()
+
+    def visit(self, target, headers=None, client=STRANGER, host="a.example.test", method="GET", tls=True):
+        network = re.sub(r"\d+(::1)?$", r"{}\1", client)
+        sock = self.sockets.pop((network, host, tls), None)
+        if not sock or self.logins[sock] >= LOGINS_PER_ADDRESS or select.select([sock], [], [], 0)[0]:
+            sock = self.enter_context(self.lab.connect(network.format(next(self.lab.address_numbers)), host, tls))
+        self.logins[sock] += "Authorization" in (headers or {})
+        write_request(sock, target, headers, host, method)
+        response = read_response(sock)
+        if response.headers.get("connection") != "close":
+            self.sockets[network, host, tls] = sock
+        return response
+
+
 class DoorsLab(contextlib.ExitStack):
     """Line 3 of the file has the first site."""
 
     def __init__(self, folder, start=True):
         super().__init__()
         self.folder, self.port, self.plain_port = folder, unused_port(), unused_port()
-        self.ca = Ca(folder, "ca")
-        self.ca.issue("site", "server")
+        self.ca, self.address_numbers = ca_with_site(folder), itertools.cycle(range(1, 255))
         write_users(folder, "bob", password="secret")
         self.words = dict(WORDS)
         for name, handler in ("APP", Named), ("API", Named), ("LOGIN", Policy):
@@ -112,25 +168,31 @@ class DoorsLab(contextlib.ExitStack):
         return [p for p in json.loads(self.daemon.ask("show problems json"))["problems"] if p["kind"] == "open_door"]
 
     @contextlib.contextmanager
-    def send(self, target, headers=None, client=STRANGER, host="a.example.test", method="GET", body="", tls=True,
-             pem=None):
+    def connect(self, client, host, tls, pem=None):
         with socket.create_connection(("127.0.0.1", self.port if tls else self.plain_port), TIMEOUT) as raw:
             raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             addresses = f"TCP6 {client} ::1" if ":" in client else f"TCP4 {client} 127.0.0.1"
             raw.sendall(f"PROXY {addresses} 1 443\r\n".encode())
             context = client_context("http/1.1", pem and self.folder / pem)
             with context.wrap_socket(raw, server_hostname=host) if tls else raw as sock:
-                fields = {"Host": host, "Content-Length": len(body), **(headers or {})}
-                sock.sendall("\r\n".join([f"{method} {target} HTTP/1.1", *(f"{k}: {v}" for k, v in fields.items()),
-                                          "", body]).encode())
                 yield sock
+
+    @contextlib.contextmanager
+    def send(self, target, headers=None, client=STRANGER, host="a.example.test", method="GET", body="", tls=True,
+             pem=None):
+        with self.connect(client, host, tls, pem) as sock:
+            write_request(sock, target, headers, host, method, body)
+            yield sock
 
     def visit(self, *request, **more):
         """The response's `seen` is the request as the application got it, or empty."""
-        with self.send(*request, **more) as sock, http.client.HTTPResponse(sock) as response:
-            response.begin()
-            body = response.read()
-            return Response(response.status, joined(response.headers), json.loads(body) if body[:1] == b"{" else {})
+        with self.send(*request, **more) as sock:
+            return read_response(sock)
+
+    def visit_all(self, requests):
+        """Returns the responses that a Crowd gets. Each request is a dictionary of arguments."""
+        with Crowd(self) as crowd:
+            return [crowd.visit(**request) for request in requests]
 
     def statuses(self, targets, *request, **more):
         return [self.visit(target, *request, **more).status for target in targets.split()]

@@ -78,10 +78,11 @@ def client_context(alpn: str, pem: str | None) -> ssl.SSLContext:
 
 
 class Client:
-    """Each request uses a new connection, because some refusals close it."""
+    """request() uses a new connection each time, because some refusals close it."""
 
     def __init__(self, protocol: str, port: int, folder: Path) -> None:
         self.protocol, self.port, self.folder = protocol, port, folder
+        self.shares_connections = True
         self.program = h3_lab.compile_client(folder) if protocol == "h3" else None
 
     def request(self, name: str, target: str, headers: Headers = (), length: int = 0,
@@ -91,15 +92,59 @@ class Client:
         status, fields, body = getattr(self, self.protocol)(f"{name}.{DOMAIN}", target, headers, length, pem)
         return {**fields, "status": int(status), "body": body.decode()}
 
+    def request_all(self, name: str, targets: Sequence[str], length: int = 0) -> dict[str, dict[str, Any]]:
+        """Returns the result of request() for each target, on as few connections as HTTP/1.1 and HTTP/3 allow."""
+        if self.protocol == "h2" or not self.shares_connections:
+            return {target: self.request(name, target, length=length) for target in targets}
+        responses = (self.h1_all if self.protocol == "h1" else self.h3_all)(f"{name}.{DOMAIN}", targets, length)
+        return {target: {**fields, "status": status, "body": body.decode()}
+                for target, (status, fields, body) in zip(targets, list(responses), strict=True)}
+
+    def h1_all(self, host: str, targets: Sequence[str], length: int) -> Iterator[tuple]:
+        sock = None
+        with contextlib.ExitStack() as stack:
+            for target in targets:
+                sock = sock or stack.enter_context(self.connect(host, "http/1.1", None))
+                yield (response := self.exchange(sock, host, target, (), length))
+                if response[1].get("connection") == "close":
+                    sock = None
+
+    def h3_all(self, host: str, targets: Sequence[str], length: int, headers: Headers = (),
+               pem: str | None = None) -> Iterator[tuple]:
+        """The GOAWAY after a refusal may cross the next request, which is then sent on a new connection."""
+        def poll_until(condition: Any) -> None:
+            while not condition():
+                assert not client.eof and select.select([client.sock], [], [], TIMEOUT)[0], "no response"
+                client.poll()
+
+        pending = list(targets)
+        while pending:
+            with contextlib.closing(h3_lab.Http3(self.program, "127.0.0.1", self.port, host, pem)) as client:
+                poll_until(lambda: client.ready)
+                is_first = True
+                while pending and (is_first or not client.goaway):
+                    response = client.request(pending[0], length, [(name.lower(), value) for name, value in headers])
+                    if length:
+                        client.upload(length, last=True)
+                    poll_until(lambda: response.ended or (client.goaway and not is_first))
+                    if response.ended:
+                        del pending[0]
+                        yield response.status, response.headers, bytes(response.body)
+                    is_first = False
+
     def connect(self, host: str, alpn: str, pem: str | None) -> ssl.SSLSocket:
         sock = socket.create_connection(("127.0.0.1", self.port), TIMEOUT)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return client_context(alpn, pem).wrap_socket(sock, server_hostname=host)
 
     def h1(self, host: str, target: str, headers: Headers, length: int, pem: str | None) -> tuple:
+        with self.connect(host, "http/1.1", pem) as sock:
+            return self.exchange(sock, host, target, headers, length)
+
+    def exchange(self, sock: ssl.SSLSocket, host: str, target: str, headers: Headers, length: int) -> tuple:
         lines = [f"{'POST' if length else 'GET'} {target} HTTP/1.1", f"Host: {host}", f"Content-Length: {length}",
                  *(f"{name}: {value}" for name, value in headers), "", "x" * length]
-        with self.connect(host, "http/1.1", pem) as sock, http.client.HTTPResponse(sock) as response:
+        with http.client.HTTPResponse(sock) as response:
             sock.sendall("\r\n".join(lines).encode())
             response.begin()
             return response.status, joined(response.headers), response.read()
@@ -126,20 +171,7 @@ class Client:
         raise ConnectionError("the connection ended before the response")
 
     def h3(self, host: str, target: str, headers: Headers, length: int, pem: str | None) -> tuple:
-        client = h3_lab.Http3(self.program, "127.0.0.1", self.port, host, pem)
-
-        def poll_until(condition: Any) -> None:
-            while not condition():
-                assert not client.eof and select.select([client.sock], [], [], TIMEOUT)[0], "no response"
-                client.poll()
-
-        with contextlib.closing(client):
-            poll_until(lambda: client.ready)
-            response = client.request(target, length, [(name.lower(), value) for name, value in headers])
-            if length:
-                client.upload(length, last=True)
-            poll_until(lambda: response.ended)
-        return response.status, response.headers, bytes(response.body)
+        return list(self.h3_all(host, [target], length, headers, pem))[0]
 
 
 class Echo(Handler):

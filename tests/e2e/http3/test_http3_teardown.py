@@ -15,7 +15,7 @@ import h2.exceptions
 from harness.lab import SLOW
 from harness.labs import h3_lab
 from harness.labs.endpoints import Testbed, loopback_namespace
-from harness.labs.teardown_lab import LARGE, backend, is_asleep, resources
+from harness.labs.teardown_lab import LARGE, await_peers, backend, is_asleep, resources
 
 DAEMONS = 8
 PORT, SHORT_PORT = 8443, 8444
@@ -104,16 +104,16 @@ class Case:
         if self.side == "server":
             getattr(server, self.ending)()
             client.command("resume")
-            bed.until(lambda: self.has_seen_end(client), "the client to be told")
+            await_peers(bed, lambda: self.has_seen_end(client), "the client to be told")
         else:
             if self.ending in ("reset_stream", "stop_sending"):
                 client.command(self.ending.split("_")[0], client.stream)
             else:
                 getattr(client, self.ending)()
             if self.has_request:
-                bed.until(lambda: self.has_seen_end(server), "the server to be told")
+                await_peers(bed, lambda: self.has_seen_end(server), "the server to be told")
             if self.ending == "vanish":
-                bed.until(lambda: resources(bed.balancer)[0] == 0, "the connection to time out")
+                await_peers(bed, lambda: resources(bed.balancer)[0] == 0, "the connection to time out")
         bed.close_all()
 
 

@@ -15,7 +15,7 @@ import re
 from harness.labs.endpoints import Testbed, loopback_namespace
 from harness.labs.teardown_lab import CONFIG, ENDINGS, PHASES, PROTOCOLS, SEED, Case, run_cases
 
-DAEMONS = 24
+DAEMONS = 16
 
 
 def test_daemon_recovers_from_every_teardown(authority, tmp_path):

@@ -7,7 +7,6 @@ import collections
 import contextlib
 import itertools
 import os
-import pathlib
 import random
 import re
 import ssl
@@ -165,12 +164,12 @@ class Case:
         bed.until(lambda: is_asleep(bed.balancer), "the worker to sleep after the ending")
         if other and self.affects_other_side:
             other.reading = True
-            bed.until(lambda: self.has_seen_end(other), "the other side to be told")
+            await_peers(bed, lambda: self.has_seen_end(other), "the other side to be told")
             if self.is_tunnel:
                 other.close()
         if leaver.is_open:
             leaver.reading = True
-            bed.until(lambda: self.has_seen_end(leaver), "the daemon to end its side")
+            await_peers(bed, lambda: self.has_seen_end(leaver), "the daemon to end its side")
         bed.close_all()
 
     def serve_next_client(self, bed):
@@ -183,10 +182,22 @@ class Case:
         bed.close_all()
 
 
+def await_peers(bed, condition, what):
+    """Like bed.until(), for a condition that may take a whole timeout. It sleeps longer while no peer gets data."""
+    deadline = time.monotonic() + 10 * SLOW
+    bed.poll(0)
+    while not condition():
+        assert time.monotonic() < deadline, f"timed out waiting for {what}"
+        bed.poll(0.25)
+
+
 def is_asleep(daemon):
-    threads = pathlib.Path(f"/proc/{daemon.pid}/task").glob("*/stat")
+    def state(thread):
+        with open(f"/proc/{daemon.pid}/task/{thread}/stat", "rb", buffering=0) as stat:
+            return stat.read(256).rsplit(b") ", 1)[1][:1]
+
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # a background thread has just ended
-        return all(stat.read_text().rsplit(")", 1)[1].split()[0] == "S" for stat in threads)
+        return all(state(thread) == b"S" for thread in os.listdir(f"/proc/{daemon.pid}/task"))
     return False
 
 

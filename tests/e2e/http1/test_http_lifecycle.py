@@ -48,7 +48,9 @@ def config(users):
 @pytest.fixture(scope="module")
 def shared_bed(authority, tmp_path_factory):
     folder = tmp_path_factory.mktemp("lifecycle")
-    (folder / "users").write_bytes(b"a:" + subprocess.check_output(["openssl", "passwd", "-6", "b"]))
+    # Passwords are checked at a low priority, so only a cheap hash fits into the grace period on a busy machine.
+    digest = subprocess.check_output(["openssl", "passwd", "-6", "-salt", "rounds=1000$salt", "b"])
+    (folder / "users").write_bytes(b"a:" + digest)
     with loopback_namespace() as namespace, Testbed(namespace, authority, folder, config(folder / "users")) as bed:
         yield bed
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from harness.lab import BALANCER, inside, wait_until
+from harness.lab import BALANCER, SLOW, inside, wait_until
 from harness.labs.access.protection_lab import CLIENT, bans
 from harness.labs.http1_lab import ONE, Web
 from harness.wire import connect, read_exactly
@@ -154,19 +154,25 @@ def test_flood_of_passwords_stalls_nobody(site, guarded):
     assert guarded.ask("/private", "-u", "bob:secret") == "200"
     stop = threading.Event()
 
+    def log_in(credentials, path=b"/private"):
+        with connect(port=8080) as s:
+            s.settimeout(60 * SLOW)
+            send_login(s, credentials, path)
+            return status_of(s)
+
     def flood(number):
         for turn in range(1000):
-            if stop.is_set():
+            status = log_in(b"eve:%d-%d" % (number, turn))
+            if stop.wait(0.02 if status == 429 else 0):
                 return
-            guarded.ask("/private", "-u", f"eve:{number}-{turn}")
 
     threads = [threading.Thread(target=flood, args=(n,)) for n in range(8)]
     for thread in threads:
         thread.start()
     try:
         wait_until(lambda: any("cause=limit_passwords" in line for line in guarded.balancer.access_log()), seconds=60, what="the limit")
-        assert {guarded.ask("/") for _ in range(20)} == {"200"}
-        assert {guarded.ask("/private", "-u", "bob:secret") for _ in range(20)} == {"200"}, "who is remembered gets in"
+        assert {log_in(b"", b"/") for _ in range(20)} == {200}
+        assert {log_in(b"bob:secret") for _ in range(20)} == {200}, "who is remembered gets in"
     finally:
         stop.set()
         for thread in threads:
@@ -210,13 +216,15 @@ def test_different_passwords_are_throttled_across_workers(guarded):
     assert statuses.count(401) <= 21 + time.monotonic() - start
 
 
-@with_workers(1, 16)
-@pytest.mark.parametrize("leaves, path", [(True, b"/app/admin"), (False, b"/app/admin"), (False, b"/app/Admin")],
-                         ids=["client_leaves", "client_waits", "other_spelling"])
+@pytest.mark.parametrize("guarded, leaves, path", [
+    pytest.param(workers, leaves, path, id=f"{name}-{workers}_workers", marks=[pytest.mark.long] * (workers != usual))
+    for name, leaves, path, usual in [("client_leaves", True, b"/app/admin", 16), ("client_waits", False, b"/app/admin", 16),
+                                      ("other_spelling", False, b"/app/Admin", 1)]
+    for workers in (1, 16)], indirect=["guarded"])
 def test_each_wrong_password_is_logged_and_counted_once(guarded, leaves, path):
     """A client that leaves during the hash can still learn the result, because a right password is cached."""
     balancer = guarded.balancer
-    guarded.write(f"bob:{hash_of('secret', 'bcrypt', '-R', '12')}\n")
+    guarded.write(f"bob:{hash_of('secret', 'bcrypt', '-R', '11')}\n")
     assert balancer.ask("reload").strip() == ""
 
     def log_in(password, connections, leaves):

@@ -20,7 +20,7 @@ def large(tmp_path_factory):
     folder = write_tree(tmp_path_factory.mktemp("large"), {"hello.txt": "hello", "small/a": "", "many/2026.10": "a",
                                                            "many/日本語": "b"})
     for number in range(N_NAMES):
-        os.link(folder / "hello.txt", folder / f"many/{number:x>180}")
+        os.link(folder / "hello.txt", folder / f"many/{number:x<180}")  # a common prefix would slow the sort
     return folder
 
 

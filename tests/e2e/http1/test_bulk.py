@@ -11,7 +11,7 @@ from harness.labs.http2_lab import LISTENER, URL, start  # noqa: F401, a fixture
 from harness.peers import bulk
 
 MIB = 1 << 20
-IN_CHECK, LONG = 64 * MIB, 5 << 30
+IN_CHECK, LONG = (16 if SANITIZED else 64) * MIB, 5 << 30  # the sanitizers rule out the check of memory
 SCRIPT = (sys.executable, "-B", bulk.__file__)
 VERSIONS = ("--http1.1", "--http2")
 

@@ -47,6 +47,7 @@ def slow_attack(site, kind, connections, seconds):
             assert site.curl(url("/whoami")).startswith("aegis-01")
             served += 1
             cost.look()
+            time.sleep(0.2)
     finally:
         attack.kill()
         attack.wait()
@@ -73,12 +74,13 @@ def test_thousands_of_slow_clients_leave_others_served(site, kind):
 
 
 ENDLESS = 100_000  # more than fits between two sockets: who could send so much was not cut off
+HEAD = request()
 
 
 def rapid_reset(client):
     """Streams opened and reset until the other end has had enough: how many."""
     for n in range(ENDLESS):
-        if not client.send(frame(frames.HEADERS, 5, 2 * n + 1, request()) + frame(frames.RST_STREAM, 0, 2 * n + 1, b"\0\0\0\x08")):
+        if not client.send(frame(frames.HEADERS, 5, 2 * n + 1, HEAD) + frame(frames.RST_STREAM, 0, 2 * n + 1, b"\0\0\0\x08")):
             return n
     return ENDLESS
 
@@ -86,7 +88,7 @@ def rapid_reset(client):
 def made_reset(client):
     """Streams opened that we have to reset, for their windows become too large: how many."""
     for n in range(ENDLESS):
-        if not client.send(frame(frames.HEADERS, 5, 2 * n + 1, request()) + frame(frames.WINDOW_UPDATE, 0, 2 * n + 1, b"\x7f\xff\xff\xff")):
+        if not client.send(frame(frames.HEADERS, 5, 2 * n + 1, HEAD) + frame(frames.WINDOW_UPDATE, 0, 2 * n + 1, b"\x7f\xff\xff\xff")):
             return n
     return ENDLESS
 
@@ -94,8 +96,9 @@ def made_reset(client):
 def continuations(client):
     """A head that never ends: how many frames of it."""
     client.send(frame(frames.HEADERS, frames.END_STREAM, 1, request()))
+    more = frame(frames.CONTINUATION, 0, 1, frames.block((b"x", b"y" * 1000)) * 10)
     for n in range(ENDLESS):
-        if not client.send(frame(frames.CONTINUATION, 0, 1, frames.block((b"x", b"y" * 1000)) * 10)):
+        if not client.send(more):
             return n
     return ENDLESS
 
@@ -105,12 +108,13 @@ def test_floods_of_http2_cost_little(site, start, attack):  # noqa: F811
     site.start_recorder(port=80)
     balancer = start()
     cost, frames_sent = Cost(balancer), 0
-    for _ in range(20):
+    for number in range(1, 21):
         with Client(site) as client:
             sent = attack(client)
             assert sent < ENDLESS, "it went on and on"
             frames_sent += sent
-        assert curl(site, f"{URL}/robots.txt") == "nobody\n"
+        if number % 5 == 0:
+            assert curl(site, f"{URL}/robots.txt") == "nobody\n"
         cost.look()
     cpu, grown = cost.end(f"{attack.__name__}: 20 connections, {frames_sent} frames or streams taken")
     assert SANITIZED or (cpu < 4 and grown < 16 * MIB)

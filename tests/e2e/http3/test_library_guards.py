@@ -224,6 +224,7 @@ def test_a_reordering_path_meets_no_guard(bed):
         client.request("/", length=size)
         client.upload(size, last=True)
         server = bed.server_with_request()
+        server.body = bytearray(server.body)  # grows without a copy
         for part in range(1, 9):
             bed.until(lambda: len(server.body) >= size * part // 8 or client.eof, "the upload")
         assert client.close_code is None and server.body == pattern(size)

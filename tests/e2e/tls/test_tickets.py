@@ -77,7 +77,8 @@ def test_no_resumption_fails_while_ticket_keys_roll_over(site, certificates, ver
                 found = nodes.s_client(port, version, "-sess_in", session, "-sess_out", session)
                 assert is_reused(found), f"after {hours} h on {port}"
         if hours % 12 == 0:
-            wait_until(lambda: nodes.periods() not in seen and len(set(nodes.periods())) == 1, what="new keys on both nodes")
+            wait_until(lambda: (nodes.first.ask("show tickets").strip(),) * 2 not in seen, what="new keys on the first node")
+            wait_until(lambda: (periods := nodes.periods()) not in seen and len(set(periods)) == 1, what="new keys on both nodes")
             seen.add(nodes.periods())
             if version == "-tls1_2":
                 nodes.s_client(PORT, version, "-sess_out", session)

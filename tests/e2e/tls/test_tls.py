@@ -8,6 +8,7 @@ import socket
 import ssl
 import subprocess
 import threading
+import time
 import urllib.request
 
 import pytest
@@ -201,6 +202,19 @@ def test_broken_file_leaves_the_certificate_before_it(site, certificates):
     balancer.wait_log(r"reloaded 1 certificate[\s\S]*reloaded 1 certificate")
 
 
+def connect_slowly(site):
+    """Pauses after its hello, so that a few clients are enough to have a handshake in progress at any time."""
+    raw = socket.create_connection((BALANCER, PORT), 10 * SLOW)
+    tls = site.authority.trust.wrap_socket(raw, server_hostname="one.example", do_handshake_on_connect=False)
+    tls.setblocking(False)
+    with contextlib.suppress(ssl.SSLWantReadError):
+        tls.do_handshake()
+    time.sleep(0.1)
+    tls.settimeout(10 * SLOW)
+    tls.do_handshake()
+    return tls
+
+
 def swap_under_load(site, certificates, times):
     """So many certificates one after the other, each served before the next; clients never stop. How many were served."""
     start(site, certificates)
@@ -211,7 +225,7 @@ def swap_under_load(site, certificates, times):
         with inside(home):
             while not stop.is_set():
                 try:
-                    with connect(site) as tls:
+                    with connect_slowly(site) as tls:
                         served.append(get(tls).startswith("HTTP/1.1 200 "))
                 except OSError as error:
                     failures.append(error)

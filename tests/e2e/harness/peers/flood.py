@@ -78,7 +78,7 @@ class End:
         """Compares what came with what was to come."""
         while len(data):
             expected = self.incoming.next(len(data))
-            if not len(expected) or data[:len(expected)] != expected:
+            if not len(expected) or bytes(data[:len(expected)]) != bytes(expected):  # views compare slowly
                 raise Failure(f"other bytes than were sent, after {self.incoming.done}")
             self.incoming.move(len(expected))
             data = data[len(expected):]

@@ -121,6 +121,9 @@ def pytest_runtest_call(item):
     signal.alarm(0)
 
 
+pytest_runtest_teardown = pytest_runtest_call
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
     """A failed test shows the logs of what it ran."""

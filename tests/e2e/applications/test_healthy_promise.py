@@ -8,7 +8,6 @@ whose visitors give up. AEGISLB_SEEDS=N runs more seeds with --long.
 import concurrent.futures
 import os
 import random
-import socket
 import threading
 import time
 import urllib.parse
@@ -50,14 +49,6 @@ class Server(ThreadedServer):
     def __init__(self, application, machine, folder, port):
         super().__init__(("127.0.0.1", port), Handler, machine=machine, application=application, name=folder.name,
                          workers=threading.Semaphore(application.workers), sessions=set(), log=[])
-
-    def serve_forever(self, _):
-        """Does not poll, which adds up with this many servers."""
-        super().serve_forever(None)
-
-    def end(self):
-        self.socket.shutdown(socket.SHUT_RDWR)  # wakes serve_forever()
-        super().end()
 
     def is_ready(self):
         return True

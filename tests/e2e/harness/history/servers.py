@@ -129,11 +129,6 @@ class Nameserver(socketserver.BaseRequestHandler):
                  (b"\xc0\x0c\0\1\0\1\0\0\0\3\0\4" + address) * count, self.client_address)
 
 
-class QuietServer(ThreadedServer):
-    def serve_forever(self, _):
-        super().serve_forever(0.4)  # a pair has 16 of these
-
-
 class Mocks(contextlib.ExitStack):
     """`checks` has the last time at which each server received each kind of health check."""
 
@@ -146,7 +141,7 @@ class Mocks(contextlib.ExitStack):
         self.tls.set_alpn_protocols(["http/1.1", "h2"])
         self.tls.sni_callback = lambda s, name, _: setattr(s, "name", name)
         for port, handler in (8000, SeenHandler), (8001, SeenHandler), (8002, SeenHandler), (8004, Redis):
-            self.enter_context(QuietServer(("0.0.0.0", port), handler, machine=machine, mocks=self))
+            self.enter_context(ThreadedServer(("0.0.0.0", port), handler, machine=machine, mocks=self))
         for port in 5301, 5302:
             with inside(machine):
                 server = self.enter_context(socketserver.UDPServer(("127.0.0.1", port), Nameserver))

@@ -95,21 +95,7 @@ class CrashableServer(ThreadedServer):
 
     def __init__(self, node, port, handler=Handler):
         super().__init__(("127.0.0.1", port), handler, machine=node.town.machine(node.name), node=node.name,
-                         requests=[], sockets=[], is_ending=False, has_ended=threading.Event())
-
-    def serve_forever(self, *_):
-        """Sleeps until a client connects or shutdown() is called. A lab has too many idle servers to let them poll."""
-        try:
-            while not self.is_ending:
-                self.handle_request()
-        finally:
-            self.has_ended.set()
-
-    def shutdown(self):
-        self.is_ending = True
-        with contextlib.suppress(OSError):
-            self.socket.shutdown(socket.SHUT_RDWR)
-        self.has_ended.wait()
+                         requests=[], sockets=[])
 
     def process_request(self, request, address):
         self.sockets.append(request)

@@ -21,6 +21,7 @@ CANCEL = 8
 GUID = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 ASK = ((":protocol", "websocket"), ("sec-websocket-version", "13"), ("origin", "https://one.example"))
 SHORT = LISTENER.replace('tunnel = "1h"', 'tunnel = "1s"')
+SHORT_ROUTE = LISTENER.replace('backend = "aegis";', 'backend = "aegis"; timeouts = {{ tunnel = "1s"; }};')
 
 
 class Upgrader:
@@ -223,9 +224,10 @@ def test_reset_passes_to_the_other_side(site, start, side):  # noqa: F811
         assert c.streams[stream + 2].body == b"nobody\n"
 
 
-def test_tunnel_without_a_byte_ends_in_time(site, start, tmp_path):  # noqa: F811
+@pytest.mark.parametrize("listener", [SHORT, SHORT_ROUTE], ids=["listener", "route"])
+def test_tunnel_without_a_byte_ends_in_time(site, start, tmp_path, listener):  # noqa: F811
     server = Upgrader(site)
-    balancer = start(listeners=SHORT.format(folder=tmp_path / "certs" / "live"))
+    balancer = start(listeners=listener.format(folder=tmp_path / "certs" / "live"))
     with Client(site) as c:
         m = c.finish(c.begin(*ASK, method="CONNECT"))
         assert m.status == "200" and m.reset == CANCEL

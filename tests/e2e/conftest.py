@@ -42,6 +42,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "exclusive: runs while no other test does")
     config.addinivalue_line("markers", f"many_workers: runs a second time with {MANY_WORKERS} workers")
     config.addinivalue_line("markers", "real_root: skipped in a user namespace that has only one user")
+    config.addinivalue_line("markers", "unsanitized(reason): skipped under a sanitizer")
     config.addinivalue_line("markers", "sandbox_denials: a daemon may log that its sandbox has denied a call")
     lab.forced_workers = config.getoption("--workers")
     config.pluginmanager.register(attempts)
@@ -95,6 +96,8 @@ def pytest_collection_modifyitems(config, items):
 
 
 def pytest_runtest_setup(item):
+    if lab.SANITIZED and (marker := item.get_closest_marker("unsanitized")):
+        pytest.skip(*marker.args)
     if item.get_closest_marker("real_root"):
         with open("/proc/self/uid_map") as mapping:
             if mapping.read().split()[2] == "1":

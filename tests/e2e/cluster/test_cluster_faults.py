@@ -8,13 +8,13 @@ import time
 
 import pytest
 
-from harness.lab import SANITIZED, assert_within, inside, wait_until
+from harness.lab import SLOW, assert_within, inside, wait_until
 from harness.town import LATE_MS, LONG_S, UNDER_WAY, VIP
 
 T = 0.3  # silence after which a node of the fast profile is dead
 LEASE = 2.0
 # How much longer the kernel may take for it on a machine that does other things at the same time.
-ROOM = 4.0 if not SANITIZED else 10.0
+ROOM = 4.0 if SLOW == 1 else 10.0
 
 
 def kill_once(town, limit_ms):

@@ -14,7 +14,7 @@ from concurrent import futures
 
 import pytest
 
-from harness.lab import SANITIZED, SLOW, inside, wait_until
+from harness.lab import SLOW, inside, wait_until
 from harness.labs import dashboard_lab, h3_lab
 from harness.labs.cluster.forward_lab import (A, B, C, CHECKED, CLIENT, Handler, applications, forward_labs, route,
                                               routes)
@@ -444,7 +444,7 @@ def test_burst_of_requests(labs):
     with lab.start().connect(A, 2) as client:
         streams = []
         for n in range(barrier.parties):
-            if SANITIZED and n % 10 == 0:  # all handshakes at once would stall the worker, and cost it the VIP
+            if n % 10 == 0:  # all handshakes at once would stall the worker, and cost it the VIP
                 wait_until(lambda: barrier.n_waiting == n, what="the requests so far")
             streams.append(client.peer.begin(end=True))
         assert {client.peer.finish(stream).status for stream in streams} == {"200"}

@@ -65,7 +65,7 @@ def test_a_relative_path_ignores_the_working_directory(tmp_path, setting):
     assert result.returncode == 0 and str(cwd) not in result.stderr, result.stderr
 
 
-@pytest.mark.skipif(lab.SANITIZED, reason="the sanitizers cannot run under a memory limit")
+@pytest.mark.unsanitized("the sanitizers cannot run under a memory limit")
 def test_a_reload_without_enough_memory_is_refused(tmp_path):
     path, port = write_config(tmp_path)
     client = urllib.request.build_opener(urllib.request.ProxyHandler({}))

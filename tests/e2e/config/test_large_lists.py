@@ -6,7 +6,6 @@ import subprocess
 
 import pytest
 
-from harness import lab
 from harness.actors import AEGISLB
 
 LAYOUTS = {"one_line": ('"10.{}.{}.1:80"', ", "), "many_lines": ('"10.{}.{}.1:80"', ",\n"),
@@ -23,7 +22,8 @@ def instructions(folder, layout, n):
     return int(re.search(r"I +refs: +([\d,]+)", result.stderr)[1].replace(",", ""))
 
 
-@pytest.mark.skipif(not shutil.which("valgrind") or lab.SANITIZED, reason="needs valgrind and a plain build")
+@pytest.mark.skipif(not shutil.which("valgrind"), reason="needs valgrind")
+@pytest.mark.unsanitized("valgrind needs a plain build")
 @pytest.mark.parametrize("layout", ["one_line", pytest.param("many_lines", marks=pytest.mark.long),
                                     pytest.param("escapes", marks=pytest.mark.long)])
 def test_too_many_servers_are_refused_in_linear_time(tmp_path, layout):

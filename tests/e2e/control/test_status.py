@@ -10,7 +10,7 @@ import time
 import pytest
 
 from harness.actors import AEGISCTL
-from harness.lab import SANITIZED, die_with_parent, wait_until
+from harness.lab import die_with_parent, wait_until
 from harness.peers.status_clients import aegisctl, hatop, shell
 from harness.wire import client_hello, connect, read_all, read_exactly
 
@@ -236,7 +236,7 @@ def test_aegisctl_sums_up_what_is_well_of_many_servers(site):
     assert len(screen.splitlines()) < 20 and all(f"s{n} " in everything for n in range(50))
 
 
-@pytest.mark.skipif(SANITIZED, reason="keeps freed memory")
+@pytest.mark.unsanitized("keeps freed memory")
 def test_changes_cost_an_idle_node_no_memory(site):
     """Workers that sleep let go of old views all the same."""
     balancer = site.start_balancer(health='type = "none";', servers=",".join(

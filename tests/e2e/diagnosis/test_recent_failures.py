@@ -9,7 +9,7 @@ import pytest
 
 from harness.actors import AEGISCTL
 from harness.cases.faults import fill_memory
-from harness.lab import SANITIZED, SLOW, assert_within, wait_until
+from harness.lab import SLOW, assert_within, wait_until
 from harness.labs.diagnosis_lab import CLOSING, DEAD, ODD, ODD_TLS, PLAIN, DiagnosisLab, drain
 from harness.labs.endpoints import loopback_namespace
 from harness.labs.mtls_lab import Ca
@@ -249,7 +249,7 @@ def test_the_end_of_maintenance_is_recognized(lab):
     assert "the test request works now" in report and "fix:" not in report and log_lines(lab) == []
 
 
-@pytest.mark.skipif(SANITIZED, reason="the sanitizer's own memory exceeds the limit")
+@pytest.mark.unsanitized("the sanitizer's own memory exceeds the limit")
 def test_a_raised_memory_limit_is_not_blamed(lab):
     lab.configure(limits='memory = "32M";', listener='timeouts = { request = "1m"; };')
     assert not fill_memory(lab)

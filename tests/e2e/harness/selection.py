@@ -57,7 +57,10 @@ def changed_lines(diff):
 
 
 def changed_functions():
-    """Returns the lines of the functions that differ from the latest release. Without git's history there are none."""
+    """Returns the lines of the functions that differ from the latest release.
+
+    There are none without git's history. The compatibility tests are then skipped, and say so.
+    """
     command = [*release.GIT, "diff", "--no-ext-diff", "--no-color", "--function-context", "--unified=0",
                "--dst-prefix=b/", release.LATEST, "--", "lib", "src"]
     return changed_lines(subprocess.run(command, cwd=release.SOURCE, capture_output=True).stdout.decode("latin-1"))
@@ -97,7 +100,7 @@ class Tracer:
 
     def __init__(self):
         self.folder, self.marks, self.start = Path(f"/dev/shm/aegislb-reached-{os.getpid()}"), {}, 0
-        self.folder.mkdir()
+        self.folder.mkdir(exist_ok=True)  # a killed worker leaves its folder behind
         for program in PROGRAMS:
             with open(self.folder / program, "w+b") as file:
                 os.fchmod(file.fileno(), 0o666)  # some tests start a daemon as another user
@@ -124,7 +127,8 @@ class Tracer:
                 marks[:] = bytes(len(marks))
         # The tests of a module with a shared fixture are chosen together.
         report.unit = item.nodeid.partition("::")[0] if item.get_closest_marker("xdist_group") else item.nodeid
-        if item.get_closest_marker("exclusive"):  # it would keep all workers waiting again
+        report.waiting_cost = os.cpu_count() if item.get_closest_marker("exclusive") else WAITING_COST
+        if item.get_closest_marker("unsanitized"):
             report.reached = {}
 
 
@@ -133,17 +137,17 @@ class Chooser:
 
     def __init__(self, path):
         self.path, self.offsets, offset = Path(path), {}, 0
-        self.reached, self.seconds = collections.defaultdict(int), collections.Counter()
+        self.reached = collections.defaultdict(int)
+        self.seconds, self.elapsed = collections.Counter(), collections.Counter()
         for program in PROGRAMS:  # one number holds the places of all programs
             size = size_of_marks(program)
             self.offsets[program], offset = (offset, size), offset + size
 
     def pytest_runtest_logreport(self, report):
-        self.seconds[report.nodeid] += WAITING_COST * report.duration
+        self.elapsed[report.nodeid] += report.duration
         if not hasattr(report, "reached"):
             return
-        seconds = self.seconds.pop(report.nodeid) + report.cpu_seconds
-        self.seconds[report.unit] += seconds
+        self.seconds[report.unit] += report.cpu_seconds + report.waiting_cost * self.elapsed.pop(report.nodeid)
         for program, marks in vars(report).pop("reached").items():
             self.reached[report.unit] |= bits_of(zlib.decompress(marks)) << self.offsets[program][0]
 

@@ -11,7 +11,7 @@ import pytest
 
 pytest.importorskip("h2")
 
-from harness.lab import BALANCER, SANITIZED, SLOW, wait_until  # noqa: E402
+from harness.lab import BALANCER, SLOW, wait_until  # noqa: E402
 from harness.labs import tls_lab  # noqa: E402
 from harness.labs.http1_lab import ONE  # noqa: E402
 from harness.peers.h2peer import Client  # noqa: E402
@@ -139,7 +139,7 @@ def test_upload_arrives_unchanged_and_ends_before_the_next_request(site, certifi
         received.clear()
 
 
-@pytest.mark.skipif(SANITIZED, reason="a sanitizer keeps freed memory")
+@pytest.mark.unsanitized("a sanitizer keeps freed memory")
 @pytest.mark.parametrize("direction", ["response", "upload"])
 def test_transfer_that_pauses_after_a_burst_holds_no_large_buffer(site, certificates, direction):
     """The burst stops inside the framing, so the balancer must keep a byte of it."""

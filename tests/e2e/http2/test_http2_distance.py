@@ -15,7 +15,7 @@ pytest.importorskip("h2")
 
 import h2.exceptions  # noqa: E402
 
-from harness.lab import BALANCER, SANITIZED, SLOW, inside, wait_until  # noqa: E402
+from harness.lab import BALANCER, SLOW, inside, wait_until  # noqa: E402
 from harness.labs.h2c_lab import start  # noqa: E402, F401
 from harness.peers.h2peer import Client, Server  # noqa: E402
 
@@ -83,7 +83,7 @@ def test_the_window_for_a_distant_server_grows(site, start, windows, tmp_path): 
     assert windows[1] > MIB
 
 
-@pytest.mark.skipif(SANITIZED, reason="the sanitizer's own memory exceeds the limit")
+@pytest.mark.unsanitized("the sanitizer's own memory exceeds the limit")
 def test_windows_stay_within_the_memory_limit_and_are_given_back(site, start, windows, tmp_path):  # noqa: F811
     start(limits='memory = "64M";', workers=4)
     download(site, tmp_path, times=3)

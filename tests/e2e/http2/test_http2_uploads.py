@@ -126,7 +126,7 @@ def test_queued_streams_that_fill_their_windows_hold_up_no_other(site, start, tm
         assert c.finish(first).status == "200"
 
 
-@pytest.mark.skipif(SANITIZED, reason="the sanitizer's own memory exceeds the limit")
+@pytest.mark.unsanitized("the sanitizer's own memory exceeds the limit")
 def test_queued_uploads_pause_when_memory_is_short(site, start, tmp_path):  # noqa: F811
     """The windows of their streams add up to the memory limit."""
     taker = Taker(site, 0)

@@ -42,5 +42,6 @@ def test_a_test_is_chosen_for_what_it_adds_at_its_cost():
     assert list(selection.choose(reached, seconds, 0)) == ["cheap"]
 
 
-def test_the_folders_that_always_run_under_asan_exist():
-    assert all(list((Path(__file__).parents[1] / folder).glob("test_*.py")) for folder in selection.ALWAYS)
+def test_the_folders_that_always_run_under_asan_have_tests_and_no_subfolders_with_tests():
+    for folder in selection.ALWAYS:
+        assert {test.parent.name for test in (Path(__file__).parents[1] / folder).rglob("test_*.py")} == {folder}

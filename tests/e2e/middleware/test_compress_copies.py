@@ -17,7 +17,7 @@ import time
 import pytest
 
 from harness import actors
-from harness.lab import SANITIZED, SLOW, wait_until
+from harness.lab import SLOW, wait_until
 from harness.labs.endpoints import loopback_namespace
 
 WORDS = [f"word{n} " for n in range(2000)]
@@ -160,7 +160,7 @@ def test_a_personal_response_does_not_get_the_copy(lab):
     assert not lab.gets_copy("/app.js", TEXT[:5000], headers=[("Cache-Control", "private")])
 
 
-@pytest.mark.skipif(SANITIZED, reason="the sanitizer's own memory exceeds the limit")
+@pytest.mark.unsanitized("the sanitizer's own memory exceeds the limit")
 def test_the_copies_yield_to_the_memory_limit(lab):
     body = bytes(4 << 20)
     for number in range(8):
@@ -174,7 +174,7 @@ def test_the_copies_yield_to_the_memory_limit(lab):
                "the memory to be released")
 
 
-@pytest.mark.skipif(SANITIZED, reason="a sanitizer keeps freed memory")
+@pytest.mark.unsanitized("a sanitizer keeps freed memory")
 def test_the_thread_keeps_no_memory_of_zstd(lab):
     body = TEXT[:100_000] * 10
     lab.fetch("/first", body, "zstd")

@@ -44,7 +44,7 @@ def holders(authority, tmp_path):
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
-@pytest.mark.skipif(lab.SANITIZED, reason="the sanitizer's own memory exceeds the limit")
+@pytest.mark.unsanitized("the sanitizer's own memory exceeds the limit")
 @pytest.mark.parametrize("kind, count", [("https", 1300), pytest.param("h2", 1000, marks=pytest.mark.long),
                                          pytest.param("h3", 300, marks=pytest.mark.long)])
 def test_idle_connections_go_before_waiting_requests(holders, kind, count):

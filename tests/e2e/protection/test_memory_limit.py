@@ -26,7 +26,7 @@ from harness.peers.udp_delay import UdpDelay
 
 MIB = 1 << 20
 LARGE = bytes(6 * MIB)
-needs_real_memory = pytest.mark.skipif(lab.SANITIZED, reason="the sanitizer's own memory exceeds the limit")
+needs_real_memory = pytest.mark.unsanitized("the sanitizer's own memory exceeds the limit")
 CONFIG = """
 node = "lb"; workers = {workers}; state_dir = "{folder}/state";
 log = {{ target = "stderr"; access = "{folder}/access.log"; }};

@@ -13,7 +13,7 @@ import subprocess
 import pytest
 
 from harness import actors
-from harness.lab import SANITIZED, SLOW, wait_until
+from harness.lab import SLOW, wait_until
 from harness.labs.endpoints import HOST
 from harness.labs.tcp_lab import backend, config, listener, running
 from harness.wire import client_hello, read_all, read_exactly
@@ -333,7 +333,7 @@ def test_invalid_configuration_is_explained(tmp_path, listeners, message):
     assert result.stderr.count(message) == 1, result.stderr
 
 
-@pytest.mark.skipif(SANITIZED, reason="the sanitizers change memory use")
+@pytest.mark.unsanitized("the sanitizers change memory use")
 def test_idle_connection_takes_at_most_512_bytes(authority, tmp_path):
     limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))

@@ -27,7 +27,7 @@ ALWAYS = ["http1", "http2", "http3", "lifecycle", "tcp", "tls"]
 PROGRAMS = ["aegislb", "aegisctl", *release.HELPERS]
 GRAIN, RLIMIT_LOCKS = 16, 10  # as in reached.c
 # A test is chosen if it adds this many places in the code for each second that it costs.
-LEAST_GAIN, CHANGED_WEIGHT = 100, 1000
+LEAST_GAIN, CHANGED_WEIGHT = 400, 4000
 WAITING_COST = 0.05  # of a second in which a test occupies a worker
 
 

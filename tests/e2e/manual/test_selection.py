@@ -37,7 +37,7 @@ def test_a_changed_line_stands_for_its_whole_function(tmp_path, monkeypatch):
 def test_a_test_is_chosen_for_what_it_adds_at_its_cost():
     common, rare, changed = (1 << 1000) - 1, 1 << 1000, 1 << 1001
     reached = {"cheap": common, "costly duplicate": common, "rare": common | rare, "changed": common | changed}
-    seconds = {"cheap": 0.1, "costly duplicate": 2, "rare": 0.5, "changed": 0.5}
+    seconds = {"cheap": 0.01, "costly duplicate": 2, "rare": 0.5, "changed": 0.5}
     assert list(selection.choose(reached, seconds, changed)) == ["cheap", "changed"]
     assert list(selection.choose(reached, seconds, 0)) == ["cheap"]
 

@@ -5,6 +5,7 @@ import http.client
 
 import pytest
 
+from harness import release
 from harness.lab import inside, wait_until
 from harness.labs.access.doors_lab import BOB
 from harness.labs.access.guards_lab import AUTH, DOMAIN, Client, Sites
@@ -39,10 +40,17 @@ def test_a_member_forwards_to_a_starred_route(labs):
     assert results(lab, C, "/api/x") == [401, lab.nodes[1].name]
 
 
-def test_nodes_with_one_file_serve_their_starred_routes(labs):
+@pytest.mark.parametrize("owner", ["current", "released_owner"])
+def test_nodes_with_one_file_serve_their_starred_routes(labs, owner):
+    """The owner forwards only to a member that announces the same access rules."""
     file = [route(A, f'allow = "10.0.0.0/8"; paths = ({{ {ADMIN} {PASSWORD} allow = "{CLIENT}"; }});')]
-    lab = start_with(labs(), file, file)
+    lab = labs()
+    if owner == "released_owner":
+        lab.nodes[0].program = str(release.built_tree() / "aegislb")
+    start_with(lab, file, file)
     assert results(lab, A, "/admin/x") == [401, "lb-01"]
+    lab.stop_application(lab.nodes[0], A)
+    assert results(lab, A, "/admin/x") == [401, "lb-02"]
 
 
 def test_the_added_redirect_takes_no_request_from_a_member(labs):

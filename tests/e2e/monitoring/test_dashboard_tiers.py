@@ -126,11 +126,12 @@ def test_a_balancer_follows_automatic_certificates_from_the_first_order_to_their
     assert not any("show problems` there" in text for node in lab.nodes for _, _, text in faults(node))
 
 
-def pem(name, days_left, lifetime=90):
+def pem(name, days_left, lifetime=90, aliases=()):
     key, end = ec.generate_private_key(ec.SECP256R1()), datetime.now(timezone.utc) + timedelta(days_left)
     subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
     cert = x509.CertificateBuilder(subject, subject, key.public_key(), 1, end - timedelta(lifetime), end)
-    cert = cert.add_extension(x509.SubjectAlternativeName([x509.DNSName(name)]), False).sign(key, hashes.SHA256())
+    names = x509.SubjectAlternativeName(map(x509.DNSName, [name, *aliases]))
+    cert = cert.add_extension(names, False).sign(key, hashes.SHA256())
     return cert.public_bytes(Encoding.PEM) + key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
 
 
@@ -189,6 +190,28 @@ def test_the_rules_of_a_server_without_a_report_are_unknown(lab):
     node.start(tls=files(certificate(lab, "host", HOST, 60), certificate(lab, "wiki", WIKI, 60)))
     wait_until(lambda: f"# {WIKI}: login; by the routes of aegis-02\n#   except on aegis-01: unknown (passthrough)\n"
                in access(balancer), 30, "the report")
+
+
+def test_a_balancer_names_the_node_whose_report_is_cut_or_missing(lab, tmp_path):
+    """A report is cut at 2 MiB. Long names reach that size with few certificates."""
+    balancer, (first, second) = lab.balancers[0], lab.nodes
+    usual = certificate(lab, "host", HOST, 60), certificate(lab, "wiki", WIKI, 60)
+    domain = ".".join(4 * [58 * "x"])
+    large = [certificate(lab, f"large{i}", f"{i}.test", 60, aliases=[f"{k}.{i}.{domain}.test" for k in range(1000)])
+             for i in range(9)]
+    first.changes["tls"], second.changes["tls"] = files(*usual, *large), files(*usual)
+    lab.start()
+    wait_until(lambda: all(re.search(rf"; on .*{node.name}", balancer.ask("show certs")) for node in lab.nodes),
+               30, "reports")
+    assert re.findall(r"(?m)^# (\S+) has not reported all of its certificates", balancer.ask("show certs")) == [
+        "aegis-01"]
+
+    first.end()
+    with chromium(tmp_path) as browser:
+        browser.open(URL + "#certificates")
+        browser.wait("#view", "no report from aegis-01")
+        assert "no report from aegis-01, aegis-02" not in browser.texts("#view")[0]
+        browser.wait("td", "on aegis-02")
 
 
 def test_nothing_looks_wrong_in_the_quickstart_until_something_is(site, tmp_path):

@@ -11,6 +11,7 @@
 #include "config/alerts.h"
 #include "config/anycast.h"
 #include "config/dns.h"
+#include "config/dns_failover.h"
 #include "config/firewall.h"
 #include "config/health.h"
 #include "config/route.h"
@@ -242,6 +243,8 @@ struct config_vip {
 	uint64_t preempt_delay_ms;
 };
 
+enum { CONFIG_PUBLIC_ADDRESSES_MAX = 8 };
+
 struct config_cluster {
 	const char *name;	  /* NULL: no cluster, and the other members are unset */
 	struct addr bind;	  /* UDP and TCP; AF_UNSPEC: there is no route to the peers */
@@ -249,6 +252,8 @@ struct config_cluster {
 	const struct addr *peers; /* may name this node too, by `advertise` */
 	const struct config_hostname *peer_hosts; /* parallel to peers, which has a name's port */
 	size_t n_peers;
+	const struct addr *public_addresses; /* where visitors reach this node; no ports */
+	size_t n_public_addresses;
 	const char *keys; /* path of the key file */
 	struct config_tls_keys tls_keys;
 	const struct admin_public *admin_keys; /* may sign revisions: revision/admin_key.h */
@@ -325,6 +330,7 @@ struct config {
 	struct config_alerts alerts;
 	struct config_dns dns;
 	struct config_acme acme;
+	struct config_dns_failover dns_failover;
 	struct config_firewall firewall;
 	struct config_middleware *middleware; /* all groups, linked by `next` */
 	struct tls_client *tls_clients;	      /* a list of all client TLS contexts */

@@ -294,6 +294,7 @@ const struct config_key config_keys[] = {
 	CONFIG_KEY_OWN("acme", config, acme, config_read_acme),
 	CONFIG_KEY_OWN("cluster", config, cluster, config_read_cluster, .keys = config_cluster_keys,
 		.applied_by = CONFIG_BY_RESTART),
+	CONFIG_KEY_OWN("dns_failover", config, dns_failover, config_read_dns_failover),
 	CONFIG_KEY_OWN("anycast", config, anycast, config_read_anycast, .keys = config_anycast_keys,
 		.applied_by = CONFIG_BY_ROOT_UPGRADE),
 	CONFIG_KEY_OWN("firewall", config, firewall, config_read_firewall),

@@ -83,13 +83,14 @@ static bool is_list(const config_setting_t *s)
 	return config_setting_is_list(s) || config_setting_is_array(s);
 }
 
-static struct config_cert_names read_names(struct config_reader *r, const config_setting_t *s)
+struct config_cert_names config_read_dns_names(
+	struct config_reader *r, const config_setting_t *s, size_t max)
 {
 	size_t n = is_list(s) ? (size_t)config_setting_length(s) : 1;
 	struct config_cert_names list = {0};
 
-	if (n > CONFIG_ACME_NAMES_MAX) {
-		config_error_too_many(r, s, CONFIG_ACME_NAMES_MAX);
+	if (n > max) {
+		config_error_too_many(r, s, max);
 		return list;
 	}
 	list.names = arena_array(r->arena, n, sizeof(*list.names));
@@ -137,10 +138,11 @@ void config_read_acme_use(struct config_reader *r, const config_setting_t *s, vo
 	use->n_lists = has_inner_list(s) ? (size_t)config_setting_length(s) : 1;
 	use->lists = lists = arena_array(r->arena, use->n_lists, sizeof(*lists));
 	if (!has_inner_list(s))
-		lists[0] = read_names(r, s);
+		lists[0] = config_read_dns_names(r, s, CONFIG_ACME_NAMES_MAX);
 	else
 		for (size_t i = 0; i < use->n_lists; i++)
-			lists[i] = read_names(r, config_element(s, i));
+			lists[i] = config_read_dns_names(
+				r, config_element(s, i), CONFIG_ACME_NAMES_MAX);
 }
 
 /* --- single keys --- */
@@ -176,7 +178,7 @@ static void read_directory(struct config_reader *r, const config_setting_t *s, v
 		config_error_found(r, s, expected);
 }
 
-static bool is_api_url(const char *text)
+bool config_is_api_url(const char *text)
 {
 	return is_word(text) &&
 	       (strncmp(text, "https://", 8) == 0 || strncmp(text, "http://", 7) == 0);
@@ -219,7 +221,7 @@ static void read_program(struct config_reader *r, const config_setting_t *s, voi
 	config_need(r->errors, NEED_SECRET, *(const char **)to);
 }
 
-static void read_secret_file(struct config_reader *r, const config_setting_t *s, void *to)
+void config_read_secret_path(struct config_reader *r, const config_setting_t *s, void *to)
 {
 	read_file(r, s, to);
 	config_need(r->errors, NEED_SECRET, *(const char **)to);
@@ -254,9 +256,8 @@ static void read_import(struct config_reader *r, const config_setting_t *s, void
 static const struct config_key dns_keys[] = {
 	CONFIG_KEY("provider", CONFIG_CHOICE, config_acme_dns, provider, .words = provider_words,
 		.required = true, .expected = "\"cloudflare\" or \"exec\""),
-	CONFIG_KEY_OWN("token_file", config_acme_dns, token_file, read_secret_file),
-	CONFIG_KEY_TEXT("api_url", config_acme_dns, api_url, URL_MAX, is_api_url, "a URL",
-		.secret = SECRET_URL_TOKENS),
+	CONFIG_KEY_OWN("token_file", config_acme_dns, token_file, config_read_secret_path),
+	CONFIG_KEY_API_URL(config_acme_dns),
 	CONFIG_KEY_OWN("program", config_acme_dns, program, read_program),
 	{.name = "nameservers",
 		.type = CONFIG_LIST,
@@ -275,7 +276,7 @@ static const struct config_key eab_keys[] = {
 	CONFIG_KEY_TEXT("key_id", config_acme_eab, key_id, WORD_MAX, is_word,
 		"the key ID from the certificate authority, without spaces", .required = true),
 	CONFIG_KEY("hmac_key_file", CONFIG_OWN, config_acme_eab, hmac_key_file,
-		.read = read_secret_file, .required = true,
+		.read = config_read_secret_path, .required = true,
 		.expected = "a file with the HMAC key in base64url"),
 	{0},
 };

@@ -276,6 +276,12 @@ const struct config_key config_cluster_keys[] = {
 		.max = PEERS_MAX,
 		.expected = "a list of other nodes' addresses",
 		CONFIG_ELEMENTS(config_cluster, peers, n_peers)},
+	{.name = "public_addresses",
+		.type = CONFIG_LIST,
+		.read = config_read_ip,
+		.max = CONFIG_PUBLIC_ADDRESSES_MAX,
+		.expected = "a list of the addresses at which visitors reach this node",
+		CONFIG_ELEMENTS(config_cluster, public_addresses, n_public_addresses)},
 	{.name = "keys",
 		.type = CONFIG_OWN,
 		.read = read_keys,
@@ -444,6 +450,30 @@ static void check_vips(
 	}
 }
 
+static void check_public_addresses(
+	struct config_reader *r, const config_setting_t *s, const struct config_cluster *c)
+{
+	const config_setting_t *list = config_setting_get_member(s, "public_addresses");
+	char text[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; i < c->n_public_addresses; i++) {
+		const config_setting_t *at = config_element(list, i);
+		const struct addr *a = &c->public_addresses[i];
+
+		if (a->family == AF_UNSPEC)
+			continue;
+		check_scope(r, at, a);
+		if (addr_ip_among(a, c->public_addresses, i))
+			config_error(r, at, "found \"%s\" twice", addr_format_ip(a, text));
+		for (size_t k = 0; k < c->n_vips; k++)
+			if (config_same_ip(a, &c->vips[k].addr))
+				config_error(r, at,
+					"found \"%s\", which is a VIP; expected an address that "
+					"always leads to this node",
+					addr_format_ip(a, text));
+	}
+}
+
 /* --- defaults --- */
 
 /* Finds this node's address: its own entry in `peers`, or else the source address of the route to
@@ -574,6 +604,7 @@ void config_read_cluster(struct config_reader *r, const config_setting_t *s, voi
 	check_peers(r, s, c);
 	apply_advertise(r, s, c);
 	check_vips(r, s, c);
+	check_public_addresses(r, s, c);
 	if (c->n_tracks > 0 && c->n_vips == 0)
 		config_error_needs(r, CONFIG_ERROR, config_setting_get_member(s, "track"),
 			"cluster.vips", "needs cluster.vips");

@@ -24,6 +24,11 @@ extern const struct config_key config_cluster_keys[];
 /* Fills a struct config_cluster. */
 void config_read_cluster(struct config_reader *r, const config_setting_t *s, void *to);
 
+/* --- dns_failover.c --- */
+
+/* Fills a struct config_dns_failover. Call it after `acme` and `cluster` have been read. */
+config_read_fn config_read_dns_failover;
+
 /* --- firewall.c --- */
 
 /* Fills a struct config_firewall that holds config_firewall_defaults. */

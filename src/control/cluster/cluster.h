@@ -96,6 +96,12 @@ void cluster_leave_for_good(struct cluster *cl);
 /* The same values as enum gossip_state. */
 enum cluster_state { CLUSTER_ALIVE, CLUSTER_SUSPECT, CLUSTER_DEAD, CLUSTER_LEFT };
 
+/* A node's cluster.public_addresses. */
+struct cluster_public_addresses {
+	struct addr all[CONFIG_PUBLIC_ADDRESSES_MAX];
+	size_t n;
+};
+
 struct cluster_member {
 	uint64_t id; /* never 0 */
 	const char *name;
@@ -112,7 +118,8 @@ struct cluster_member {
 	const char *version;	/* "" if unknown */
 	bool has_digest; /* false: its node record has not arrived, so `flags` is unknown too */
 	uint32_t flags;	 /* enum cluster_flag */
-	uint64_t config_digest, common_digest; /* see config/digest.h */
+	uint64_t config_digest, common_digest;		  /* see config/digest.h */
+	struct cluster_public_addresses public_addresses; /* from its node record */
 };
 
 static inline bool cluster_is_live(const struct cluster_member *m)

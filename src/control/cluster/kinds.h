@@ -29,7 +29,8 @@
 	ROW(CLUSTER_RECORD_IDENTITY, 312, 1)	  /* the cluster's random id: identity.c */        \
 	ROW(CLUSTER_RECORD_SHARED, 320, 2)	  /* status and proposal: lib/rollout/records.h */ \
 	ROW(CLUSTER_RECORD_SHARED_INDEX, 322, 1)  /* announces the index of the history */         \
-	ROW(CLUSTER_RECORD_BROKEN_HOSTS, 328, 1)  /* monitoring/broken_hosts/record.h */
+	ROW(CLUSTER_RECORD_BROKEN_HOSTS, 328, 1)  /* monitoring/broken_hosts/record.h */           \
+	ROW(CLUSTER_RECORD_DNS_FAILOVER, 336, 1)  /* lib/dnsfailover/status.h */
 
 /* Message types (u8). Those below 16 belong to lib/elect. */
 #define CLUSTER_MESSAGES(ROW)                                                                      \
@@ -56,7 +57,8 @@
 	ROW(CLUSTER_ITEM_BAN, 3)	  /* security/bans/item.h */                               \
 	ROW(CLUSTER_ITEM_ALERT, 7)	  /* monitoring/alerts/notice.h */                         \
 	ROW(CLUSTER_ITEM_REMOVED, 8)	  /* removal.c */                                          \
-	ROW(CLUSTER_ITEM_MAINTENANCE, 12) /* by host: routing/maintenance/maintenance.h */
+	ROW(CLUSTER_ITEM_MAINTENANCE, 12) /* by host: routing/maintenance/maintenance.h */         \
+	ROW(CLUSTER_ITEM_DRAINED, 13)	  /* by node name: failover/dns/dns_failover.h */
 
 #define CLUSTER_ROW_NUMBER(name, number, ...) name = (number),
 #define CLUSTER_ROW_KEYS(name, first, n) name##_KEYS = (n),

@@ -40,6 +40,7 @@ static void read_node(struct cluster *cl, struct cluster_entry *e)
 	else if (body.n == 0 || !cluster_node_decode(body, &e->node))
 		e->node = (struct cluster_node){0};
 	e->m.flags = e->node.flags;
+	e->m.public_addresses = e->node.public_addresses;
 	e->m.has_digest = e->node.has_digest;
 	e->m.config_digest = cluster_differs_only_in_order(&e->node, &cl->node) ? cl->node.digest
 										: e->node.digest;

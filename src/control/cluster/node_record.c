@@ -4,7 +4,20 @@
 #include "base/wire.h"
 
 /* Field 2 is reserved. */
-enum { FIELD_DIGEST = 1, FIELD_ACTIVE = 3, FIELD_KEYS = 4, FIELD_FLAGS = 5, FIELD_SECTIONS = 6 };
+enum { FIELD_DIGEST = 1, FIELD_ACTIVE = 3, FIELD_KEYS, FIELD_FLAGS, FIELD_SECTIONS, FIELD_PUBLIC };
+enum { IP_BYTES = 16 };
+
+static void put_public_addresses(struct wire_writer *w, const struct cluster_public_addresses *list)
+{
+	uint8_t ip[IP_BYTES];
+
+	wire_put_u8(w, FIELD_PUBLIC);
+	wire_put_u8(w, (uint8_t)(list->n * IP_BYTES));
+	for (size_t i = 0; i < list->n; i++) {
+		addr_to_ipv6(&list->all[i], ip);
+		wire_put_bytes(w, span_of(ip, sizeof(ip)));
+	}
+}
 
 size_t cluster_node_encode(const struct cluster_node *n, uint8_t ret[CLUSTER_NODE_BYTES_MAX])
 {
@@ -28,6 +41,8 @@ size_t cluster_node_encode(const struct cluster_node *n, uint8_t ret[CLUSTER_NOD
 		wire_put_u8(&w, 4);
 		wire_put_u32(&w, n->flags);
 	}
+	if (n->public_addresses.n > 0)
+		put_public_addresses(&w, &n->public_addresses);
 	wire_put_u8(&w, FIELD_ACTIVE);
 	wire_put_u8(&w, 4);
 	wire_put_u32(&w, n->active);
@@ -67,6 +82,13 @@ static bool read_field(uint8_t kind, struct span body, struct cluster_node *n)
 		n->n_keys = body.n / 4;
 		for (size_t i = 0; i < n->n_keys; i++)
 			n->keys[i] = wire_u32(&r);
+		break;
+	case FIELD_PUBLIC:
+		if (body.n % IP_BYTES != 0 || body.n / IP_BYTES > CONFIG_PUBLIC_ADDRESSES_MAX)
+			return false;
+		n->public_addresses.n = body.n / IP_BYTES;
+		for (size_t i = 0; i < n->public_addresses.n; i++)
+			n->public_addresses.all[i] = addr_from_ipv6(body.p + i * IP_BYTES, 0);
 		break;
 	default:
 		return true;

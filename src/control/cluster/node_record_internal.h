@@ -1,12 +1,13 @@
-/* Encodes CLUSTER_RECORD_NODE: a node's key ids, configuration digest and flags. Each field has a
- * type byte and a length byte. Unknown fields are skipped. */
+/* Encodes CLUSTER_RECORD_NODE: a node's key ids, configuration digest, flags and public addresses. Each
+ * field has a type byte and a length byte. Unknown fields are skipped. */
 #ifndef CONTROL_CLUSTER_NODE_RECORD_INTERNAL_H
 #define CONTROL_CLUSTER_NODE_RECORD_INTERNAL_H
 
 #include "base/span.h"
+#include "control/cluster/cluster.h"
 #include "seal/ring.h"
 
-enum { CLUSTER_NODE_BYTES_MAX = 160 };
+enum { CLUSTER_NODE_BYTES_MAX = 320 };
 
 struct cluster_node {
 	bool has_digest;
@@ -18,6 +19,7 @@ struct cluster_node {
 	uint32_t active;  /* the sending key; 0 with no keys means unknown */
 	size_t n_keys;
 	uint32_t keys[SEAL_KEYS_MAX];
+	struct cluster_public_addresses public_addresses;
 };
 
 size_t cluster_node_encode(const struct cluster_node *n, uint8_t ret[CLUSTER_NODE_BYTES_MAX]);

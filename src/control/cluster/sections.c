@@ -79,6 +79,9 @@ void cluster_set_config(struct cluster *cl, const struct config *c)
 	cl->node.sections_digest = config_sections_digest(c->sections);
 	cl->node.shared = c->shared ? config_hash("shared", c->shared->name) | 1 : 0;
 	cl->node.revision = c->shared ? hash_revision(c->shared) : 0;
+	cl->node.public_addresses.n = c->cluster.n_public_addresses;
+	for (size_t i = 0; i < c->cluster.n_public_addresses; i++)
+		cl->node.public_addresses.all[i] = c->cluster.public_addresses[i];
 	cl->node.has_digest =
 		false; /* the record must be published even if c->digest is the same */
 	cluster_set_digest(cl, c->digest, config_common_digest(c));

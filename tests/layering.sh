@@ -25,7 +25,7 @@ layers='
 	control/monitoring/site_test
 	control/monitoring/access_log control/monitoring/failures control/monitoring/alerts control/monitoring/top
 
-	control/failover/vip control/failover/anycast
+	control/failover/vip control/failover/anycast control/failover/dns
 	control/failover/mirror
 
 	control/security/acme
@@ -83,7 +83,7 @@ reads_rule_settings=$reads_rule_settings'|src/config/(config\.h|route\.h|users\.
 reads_rule_settings=$reads_rule_settings'|src/control/(admin/diagnose/diagnose|lifecycle/shared_config/host_(targets|tests)|monitoring/site_test/page)\.c'
 
 # These folders of lib make no system calls: time, packets and randomness are passed in as arguments.
-pure='sni proxyproto hostmatch http balance health outlier overload prefixset ratelimit wheel ring textbuf gossip elect mirror traefik rollout url keydoc cause top'
+pure='sni proxyproto hostmatch http balance health outlier overload prefixset ratelimit wheel ring textbuf gossip elect mirror traefik rollout url keydoc cause top dnssync'
 system_headers='sys/(socket|epoll|eventfd|time|un|uio|random)\.h|netinet/|netdb\.h|pthread\.h|threads\.h|unistd\.h'
 system_headers=$system_headers'|fcntl\.h|poll\.h|syslog\.h|event2/|openssl/|libconfig\.h|sodium\.h|jansson\.h'
 

@@ -435,15 +435,55 @@ static int run_host_state(const struct call *c)
 	return result;
 }
 
+/* Only a cluster with DNS failover can drain a node. */
+static bool is_node(const struct call *c, enum client_status *ret_status)
+{
+	const json_t *members;
+	bool is_found = false;
+	char *answer;
+	json_t *cluster;
+
+	*ret_status = client_run(c->socket, "show cluster json", &answer);
+	cluster = *ret_status == CLIENT_OK ? json_loads(answer, 0, NULL) : NULL;
+	members = json_object_get(cluster, "dns_failover") ? json_object_get(cluster, "members")
+							   : NULL;
+	for (size_t i = 0; i < json_array_size(members); i++)
+		is_found |= text_eq(field_string(json_array_get(members, i), "name"), c->words[1]);
+	json_decref(cluster);
+	free(answer);
+	return is_found;
+}
+
+/* A machine may be named like one of its sites, so `ready` applies to both. */
+static int run_node_state(const struct call *c)
+{
+	char *words[] = {
+		(char[]){"set"}, (char[]){"host"}, c->words[1], (char[]){"state"}, c->words[0]};
+	char *line = strcmp(c->words[0], "ready") == 0 ? join(words, 5) : NULL, *answer = NULL;
+
+	if (line && strchr(c->words[1], '.'))
+		client_run(c->socket, line, &answer);
+	free(answer);
+	free(line);
+	words[1] = (char[]){"node"};
+	return run_raw(&(struct call){.socket = c->socket, .words = words, .n = 5});
+}
+
 static int run_state(const struct call *c)
 {
 	char *words[] = {(char[]){"set"}, (char[]){"server"}, c->words[1], (char[]){"state"},
 		c->words[0], (char[]){"local"}};
 	struct call set = {.socket = c->socket, .words = words, .n = c->n > 2 ? 6 : 5};
+	enum client_status asked = CLIENT_OK;
 	int status = -1, n = 0;
 
 	if (c->n > 2 && strcmp(c->words[2], "local") != 0)
 		return misused(c);
+	if (c->n == 2 && !strchr(c->words[1], '/') && strcmp(c->words[0], "maint") != 0 &&
+		is_node(c, &asked))
+		return run_node_state(c);
+	if (asked == CLIENT_UNREACHABLE)
+		return exit_status(asked);
 	/* As a host, ADDRESS:PORT would lose its port, and a site for any host would accept it. */
 	if (strchr(c->words[1], ':') && !strchr(c->words[1], '/') &&
 		(suggest_servers_at(c->socket, c->words[0], c->words[1], c->n > 2, &n) !=

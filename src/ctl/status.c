@@ -206,6 +206,15 @@ static void show_members(const json_t *cluster, bool coloured)
 		printf("and %zu more, all alive; `show cluster` lists them\n", unshown);
 }
 
+static void show_dns(const json_t *cluster)
+{
+	const json_t *names = json_object_get(json_object_get(cluster, "dns_failover"), "names");
+
+	for (size_t i = 0; i < json_array_size(names); i++)
+		finish_line(0, "DNS %s: %s", field_string(json_array_get(names, i), "name"),
+			field_string(json_array_get(names, i), "summary"));
+}
+
 static void show_cluster(const struct status_data *f, bool coloured)
 {
 	const json_t *warnings = json_object_get(f->cluster, "warnings");
@@ -220,6 +229,7 @@ static void show_cluster(const struct status_data *f, bool coloured)
 			json_string_value(json_array_get(warnings, i)));
 	}
 	show_members(f->cluster, coloured);
+	show_dns(f->cluster);
 	putchar('\n');
 }
 

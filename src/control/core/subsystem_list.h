@@ -60,6 +60,7 @@
 	ROW(mirror) \
 	ROW(vip) \
 	ROW(anycast) \
+	ROW(dns_failover) \
 	ROW(shared_config) \
 	ROW(traffic) \
 	ROW(upgrade) \

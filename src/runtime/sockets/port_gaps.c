@@ -61,6 +61,14 @@ bool port_gaps_leave_out(
 	return true;
 }
 
+bool port_gaps_has(const struct port_gaps *g, const struct addr *addr, enum port_use use)
+{
+	for (size_t i = 0; i < g->n; i++)
+		if (g->all[i].use == use && addr_eq(&g->all[i].addr, addr))
+			return true;
+	return false;
+}
+
 bool port_gaps_can_fill(const struct port_gaps *g)
 {
 	struct listener_fd_error error = {0};

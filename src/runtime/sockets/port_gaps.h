@@ -37,6 +37,9 @@ void port_gaps_settle(struct port_gaps *g);
 bool port_gaps_leave_out(
 	struct port_gaps *g, const struct addr *addr, enum port_use use, const char *why);
 
+/* Tests whether the running configuration goes without this port. */
+bool port_gaps_has(const struct port_gaps *g, const struct addr *addr, enum port_use use);
+
 /* Tests whether any of the ports can be opened now, by opening and closing it. */
 bool port_gaps_can_fill(const struct port_gaps *g);
 

@@ -1,20 +1,11 @@
 /* Checks whether this process can take visitors: its ports, its descriptors and its stalls. */
 #include "base/thread_cpu.h"
-#include "control/backends/servers/servers.h"
+#include "control/backends/health/descriptors.h"
 #include "control/core/process.h"
-#include "control/core/workers/workers.h"
 #include "control/failover/vip/internal.h"
-#include "runtime/counters.h"
 #include "runtime/sockets/port_gaps.h"
 
-#include <sys/eventfd.h>
-#include <sys/resource.h>
-#include <time.h>
-#include <unistd.h>
-
 enum {
-	SPARE_DESCRIPTORS = 8,
-	LOAD_MIN_DESCRIPTORS = 16,
 	SHORT_ROUNDS = 5000 / VIP_CHECK_MS,
 
 	STALLS_WITHIN_MS = 5000,
@@ -37,14 +28,10 @@ static bool has_servers(const struct config_listener *l)
 
 static bool is_open(const struct config_listener *l, const struct port_gaps *gaps)
 {
-	size_t closed = 0;
-
 	for (const struct config_bind *b = l->binds; b < l->binds + l->n_binds; b++)
-		for (const struct port_gap *g = gaps->all; gaps->n > 0 && g < gaps->all + gaps->n;
-			g++)
-			closed += g->use == PORT_TCP && b->extra_ports == 0 &&
-				  addr_eq(&g->addr, &b->addr);
-	return closed < l->n_binds;
+		if (b->extra_ports > 0 || !port_gaps_has(gaps, &b->addr, PORT_TCP))
+			return true;
+	return false;
 }
 
 static void check_ports(const struct vip *v, struct vip_results *r)
@@ -67,44 +54,16 @@ static void check_ports(const struct vip *v, struct vip_results *r)
 
 /* --- descriptors --- */
 
-/* The kernel allocates the lowest free number. Workers stop accepting some way below the limit. */
-static bool lacks_descriptors(const struct vip *v, uint64_t limit)
-{
-	int fd = eventfd(0, EFD_CLOEXEC);
-
-	if (fd < 0)
-		return true;
-	close(fd);
-	return (uint64_t)fd + SPARE_DESCRIPTORS > limit ||
-	       (v->deps.workers->paused > 0 && (uint64_t)fd > limit / 4 * 3);
-}
-
-/* Such a load would follow the VIP. A spliced connection has six descriptors, of which two count here. */
-static bool is_due_to_load(const struct vip *v, uint64_t limit)
-{
-	uint64_t n = atomic_load_explicit(&v->deps.load->connections, memory_order_relaxed);
-
-	for (unsigned i = 0; i < servers_backends(v->deps.servers); i++) {
-		uint64_t closed = workers_sum_backend(
-			v->deps.workers, i, offsetof(struct counters_backend, closed));
-
-		n += workers_sum_backend(
-			     v->deps.workers, i, offsetof(struct counters_backend, opened)) -
-		     closed;
-	}
-	return n >= LOAD_MIN_DESCRIPTORS && n >= limit / 4 && limit > LOAD_MIN_DESCRIPTORS;
-}
-
 static void check_descriptors(struct vip *v, struct vip_results *r)
 {
 	struct vip_process_checks *c = &v->fitness.process;
-	struct rlimit limit = {RLIM_INFINITY, RLIM_INFINITY};
+	enum descriptors_state state =
+		descriptors_check(v->deps.workers, v->deps.servers, v->deps.load);
 
-	getrlimit(RLIMIT_NOFILE, &limit);
-	if (!lacks_descriptors(v, limit.rlim_cur)) {
+	if (state == DESCRIPTORS_ENOUGH) {
 		c->short_rounds = 0;
 		r->passed |= ELECT_CHECK_DESCRIPTORS;
-	} else if (is_due_to_load(v, limit.rlim_cur)) {
+	} else if (state == DESCRIPTORS_TAKEN_BY_CLIENTS) {
 		c->short_rounds = 0;
 	} else if (c->short_rounds < SHORT_ROUNDS) {
 		c->short_rounds++;

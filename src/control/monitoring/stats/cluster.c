@@ -9,6 +9,7 @@
 #include "control/cluster/vip_remote.h"
 #include "control/core/json.h"
 #include "control/core/process.h"
+#include "control/failover/dns/dns_failover.h"
 #include "control/failover/mirror/mirror.h"
 #include "control/failover/vip/vip.h"
 #include "log/log.h"
@@ -373,12 +374,14 @@ json_t *cluster_json_and_warnings(const struct subsystems *deps, struct cluster_
 	if (cluster_enabled(deps->cluster) && cluster_members(deps->cluster) > 1)
 		cluster_agreement(
 			deps->cluster, cluster_role_of(cluster_member_at(deps->cluster, 0)), &own);
-	return json_pack("{s:s,s:s?,s:o,s:o,s:o,s:o,s:o,s:o*}", "node", deps->process->config->node,
-		"cluster", deps->process->config->cluster.name, "cluster_id",
+	return json_pack("{s:s,s:s?,s:o,s:o,s:o,s:o,s:o,s:o*,s:o*}", "node",
+		deps->process->config->node, "cluster", deps->process->config->cluster.name,
+		"cluster_id",
 		json_hex(cluster_enabled(deps->cluster), cluster_identity(deps->cluster)),
 		"members", json_members(deps, own.digests > 1), "vips", json_vips(deps), "quorum",
 		deps->vip ? vip_quorum_json(deps->vip) : json_quorum_seen(deps), "warnings",
-		json_warnings(ret), "mirroring", mirror_json(deps->mirror));
+		json_warnings(ret), "mirroring", mirror_json(deps->mirror), "dns_failover",
+		dns_failover_json(deps->dns_failover));
 }
 
 json_t *cluster_json(const struct subsystems *deps)
@@ -545,6 +548,7 @@ void cluster_text(const struct subsystems *deps, struct textbuf *out)
 	else
 		write_balancers(deps, out);
 	write_vips(deps, out);
+	dns_failover_text(deps->dns_failover, out);
 	mirror_text(deps->mirror, out);
 	write_keys(deps, out);
 	textbuf_fmt(out, "cluster id: %016" PRIx64 "\n", cluster_identity(deps->cluster));

@@ -71,6 +71,10 @@ enum announcements_lookup {
 enum announcements_lookup announcements_find_listener(const struct announcements *s,
 	const struct cluster_member *m, const char *name, struct announcements_endpoint *ret);
 
+/* Tests whether this node routes a host without a certificate, while the member has one for it. */
+bool announcements_lack_certificate_of(
+	const struct announcements *s, const struct cluster_member *m);
+
 void announcements_report_problems(
 	const struct announcements *s, const struct snapshot *v, struct problems *list);
 

@@ -23,6 +23,12 @@ function members({cluster: name, node, members: rows, vips, quorum}) {
         ]});
 }
 
+const dnsTable = ({read_at: readAt, names}) => table({title: "DNS failover", note: readAt && `read ${age(readAt)} ago`,
+    rows: names, key: row => `dns ${row.name}`, first: 10, columns: [
+        {label: "Name", class: "name", text: row => row.name},
+        {label: "Addresses in DNS", class: "result long wide", text: row => row.summary},
+    ]});
+
 // Hosts with exceptions come first, because they are the ones to review.
 const accessTable = hosts => table({title: "Who may enter", first: 10, empty: "No routes.",
     note: `by this node's routes${hosts.some(row => row.nodes) ? " and those of the nodes behind it" : ""}`,
@@ -39,6 +45,7 @@ const overview = data => [
     accessTable(data.access),
     historyCard(data.history),
     data.cluster.cluster !== null && members(data.cluster),
+    Boolean(data.cluster.dns_failover) && dnsTable(data.cluster.dns_failover),
     table({title: "Listeners", rows: data.stat.listeners, key: row => row.pxname, first: 10, empty: "No listeners.", columns: [
         {label: "Listener", class: "name", text: row => row.pxname},
         {label: "State", class: "state", pill: row => [row.status, toneOf(row)]},

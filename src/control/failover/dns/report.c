@@ -1,0 +1,199 @@
+/* Shows which addresses are in DNS, and reports what keeps the records from being right. */
+#include "control/failover/dns/internal.h"
+
+#include "control/core/json.h"
+#include "control/core/problems/problems.h"
+
+enum { TTL_LONG_S = 300 };
+
+/* --- status --- */
+
+static json_t *address_json(struct dnssync_ip ip, const struct dnssync_address *of, bool is_in_dns)
+{
+	char text[ADDR_TEXT_MAX];
+
+	return json_pack("{s:s,s:b,s:s?,s:s?}", "address", dns_failover_format(ip, text), "in_dns",
+		is_in_dns, "node", of ? of->node : NULL, "reason",
+		!of || of->standing == DNSSYNC_SERVING ? NULL
+						       : dnssync_standing_text(of->standing));
+}
+
+/* Lists the records, and then the members' other addresses. */
+static json_t *addresses_json(const struct dns_failover *f, size_t name)
+{
+	size_t n;
+	const struct dnssync_record *records = dnssync_records(f->sync, name, &n);
+	const struct dnssync_address *a;
+	json_t *list = records ? json_array() : NULL;
+
+	for (size_t i = 0; i < n; i++)
+		json_array_append_new(list,
+			address_json(records[i].ip, dnssync_owner(f->sync, &records[i]), true));
+	for (size_t i = 0; records && (a = dnssync_announced(f->sync, i)); i++) {
+		size_t k = 0;
+
+		while (k < n && !dnssync_ip_eq(records[k].ip, a->ip))
+			k++;
+		if (k == n)
+			json_array_append_new(list, address_json(a->ip, a, false));
+	}
+	return list;
+}
+
+static void summarize_part(
+	const json_t *addresses, bool is_in_dns, const char *heading, struct textbuf *out)
+{
+	for (size_t i = 0; i < json_array_size(addresses); i++) {
+		const json_t *a = json_array_get(addresses, i);
+		const char *node = json_text_of(a, "node"), *reason = json_text_of(a, "reason");
+
+		if (json_is_true(json_object_get(a, "in_dns")) != is_in_dns)
+			continue;
+		textbuf_fmt(out, "%s%s (%s%s%s)", heading, json_text_of(a, "address"),
+			node[0] ? node : "not a member", reason[0] ? " " : "", reason);
+		heading = ", ";
+	}
+}
+
+static json_t *name_json(const struct dns_failover *f, size_t i)
+{
+	const char *name = dns_failover_conf(f)->names[i];
+	json_t *addresses = f->sync ? addresses_json(f, i) : NULL, *json;
+	struct textbuf summary = {0};
+
+	summarize_part(addresses, true, "", &summary);
+	if (summary.len == 0)
+		textbuf_str(&summary, addresses		? "no address"
+				      : !f->sync	? "not managed by this node"
+				      : f->read_wall_us ? "cannot be managed; see `show problems`"
+							: "not read yet");
+	summarize_part(addresses, false, "; not in DNS: ", &summary);
+	json = json_pack("{s:s,s:s#,s:o?}", "name", name, "summary", summary.buf, (int)summary.len,
+		"addresses", addresses);
+	textbuf_release(&summary);
+	return json;
+}
+
+json_t *dns_failover_json(const struct dns_failover *f)
+{
+	json_t *names;
+
+	if (dns_failover_conf(f)->n_names == 0)
+		return NULL;
+	names = json_array();
+	for (size_t i = 0; i < dns_failover_conf(f)->n_names; i++)
+		json_array_append_new(names, name_json(f, i));
+	return json_pack("{s:o,s:o}", "read_at", json_time(f->read_wall_us), "names", names);
+}
+
+void dns_failover_text(const struct dns_failover *f, struct textbuf *out)
+{
+	for (size_t i = 0; i < dns_failover_conf(f)->n_names; i++) {
+		json_t *name = name_json(f, i);
+
+		textbuf_fmt(out, "DNS %s: %s\n", json_text_of(name, "name"),
+			json_text_of(name, "summary"));
+		json_decref(name);
+	}
+}
+
+/* --- problems --- */
+
+PROBLEM_KIND(dns_failover_failed, PROBLEM_WARNING,
+	"[DNS failover](two-places.md#taking-a-dead-machine-out-of-dns) cannot read or change the "
+	"records, so a dead machine could stay in DNS.",
+	"Follow the message. Retries continue.");
+PROBLEM_KIND(dns_foreign_address, PROBLEM_NOTICE,
+	"A name of `dns_failover` has an address that is no member's. That record is left alone.",
+	"Delete the record, or add the address to its node's `cluster.public_addresses`.");
+PROBLEM_KIND(dns_long_ttl, PROBLEM_NOTICE,
+	"A record of `dns_failover` has a TTL above 5 minutes, for which clients may keep using a "
+	"dead machine.",
+	"Lower the TTL at the DNS provider.");
+PROBLEM_KIND(node_drained, PROBLEM_NOTICE, "An operator has taken a node out of DNS.",
+	"Run `aegisctl ready NODE`.");
+
+static void report_records(const struct dns_failover *f, size_t i, struct problems *list)
+{
+	const char *name = dns_failover_conf(f)->names[i];
+	size_t n;
+	const struct dnssync_record *records = dnssync_records(f->sync, i, &n);
+	struct textbuf foreign = {0};
+	char ip[ADDR_TEXT_MAX];
+	uint32_t ttl = 0;
+
+	for (const struct dnssync_record *r = records; records && r < records + n; r++) {
+		if (!dnssync_owner(f->sync, r))
+			textbuf_fmt(&foreign, "%s%s", foreign.len ? ", " : "",
+				dns_failover_format(r->ip, ip));
+		if (!r->is_proxied && r->ttl > ttl)
+			ttl = r->ttl;
+	}
+	if (foreign.len > 0)
+		problems_add(list, &problem_dns_foreign_address, name,
+			"DNS also has %.*s, which no member has in cluster.public_addresses; "
+			"dns_failover leaves that alone, and some visitors go there",
+			(int)foreign.len, foreign.buf);
+	if (ttl > TTL_LONG_S)
+		problems_add(list, &problem_dns_long_ttl, name,
+			"the TTL is %u s, so clients can keep using a dead machine for that long; "
+			"set "
+			"it to 60 s at the DNS provider",
+			ttl);
+	textbuf_release(&foreign);
+}
+
+static bool has_record(const struct dns_failover *f, const char *node)
+{
+	for (size_t i = 0, n; f->sync && i < dns_failover_conf(f)->n_names; i++) {
+		const struct dnssync_record *records = dnssync_records(f->sync, i, &n);
+
+		for (size_t k = 0; k < n; k++) {
+			const struct dnssync_address *of = dnssync_owner(f->sync, &records[k]);
+
+			if (of && strcmp(of->node, node) == 0)
+				return true;
+		}
+	}
+	return false;
+}
+
+static void report_members(const struct dns_failover *f, struct problems *list)
+{
+	bool has_public = false;
+
+	for (size_t i = 0; i < cluster_members(f->deps.cluster); i++) {
+		const struct cluster_member *m = cluster_member_at(f->deps.cluster, i);
+
+		has_public |= m->public_addresses.n > 0 || !m->has_digest;
+		if (dns_failover_is_drained(f, m->name))
+			problems_add(list, &problem_node_drained, m->name,
+				"drained%s: end that with `aegisctl ready %s`",
+				has_record(f, m->name) ? ", but it stays in DNS until another "
+							 "member's address is there"
+						       : ", so it is not in DNS",
+				m->name);
+	}
+	if (!has_public)
+		problems_add(list, &problem_dns_failover_failed, NULL,
+			"dns_failover changes no record, because no member has "
+			"cluster.public_addresses; set that key on the nodes that visitors reach");
+}
+
+void dns_failover_report_problems(const struct dns_failover *f, struct problems *list)
+{
+	const struct config_dns_failover *conf = dns_failover_conf(f);
+
+	if (conf->n_names > 0)
+		report_members(f, list);
+	if (f->is_failing)
+		problems_add(list, &problem_dns_failover_failed, NULL,
+			"dns_failover cannot keep the records up to date: %s; retrying", f->error);
+	for (size_t i = 0; f->sync && i < conf->n_names; i++) {
+		if (json_object_get(f->name_errors, conf->names[i]))
+			problems_add(list, &problem_dns_failover_failed, conf->names[i],
+				"dns_failover leaves this name alone: %s",
+				json_text_of(f->name_errors, conf->names[i]));
+		report_records(f, i, list);
+	}
+}

@@ -373,7 +373,7 @@ void config_acme_plan(struct config_reader *r, const config_setting_t *root)
 		config_error(r, first,
 			"the challenge \"http-01\" needs a listener with mode = \"http\"; add one, "
 			"or set challenge = \"tls-alpn-01\"; in acme");
-	if (c->acme.directory && !first)
+	if (c->acme.directory && !first && !config_acme_lends_token(config_member(root, "acme")))
 		config_warning(
 			r, config_member(root, "acme"), "is unused: no listener sets tls.acme");
 }

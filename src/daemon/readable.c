@@ -77,7 +77,10 @@ static void check_alert_target(
 void readable_check(const struct config *c, const struct readable_visitor *report)
 {
 	const char *const acme_files[] = {c->cluster.tls_keys.path, c->acme.ca,
-		c->acme.dns.token_file, c->acme.eab.hmac_key_file};
+		c->acme.dns.token_file, c->acme.eab.hmac_key_file,
+		text_eq(c->dns_failover.token_file, c->acme.dns.token_file)
+			? NULL
+			: c->dns_failover.token_file};
 
 	check_file(c->file, report);
 	check_file(c->cluster.keys, report);

@@ -257,7 +257,8 @@ static const struct config_key dns_keys[] = {
 	CONFIG_KEY("provider", CONFIG_CHOICE, config_acme_dns, provider, .words = provider_words,
 		.required = true, .expected = "\"cloudflare\" or \"exec\""),
 	CONFIG_KEY_OWN("token_file", config_acme_dns, token_file, config_read_secret_path),
-	CONFIG_KEY_API_URL(config_acme_dns),
+	CONFIG_KEY_TEXT("api_url", config_acme_dns, api_url, CONFIG_API_URL_MAX, config_is_api_url,
+		"a URL", .secret = SECRET_URL_TOKENS),
 	CONFIG_KEY_OWN("program", config_acme_dns, program, read_program),
 	{.name = "nameservers",
 		.type = CONFIG_LIST,
@@ -315,12 +316,22 @@ static void check_provider(
 				"needs provider = \"%s\"", is_exec ? "cloudflare" : "exec");
 }
 
+bool config_acme_lends_token(const config_setting_t *acme)
+{
+	const config_setting_t *failover =
+		config_member(config_setting_parent(acme), "dns_failover");
+
+	return failover && !config_member(failover, "token_file") &&
+	       config_member(config_member(acme, "dns"), "token_file");
+}
+
 static void warn_unused_by_internal_ca(struct config_reader *r, const config_setting_t *s)
 {
 	static const char *const keys[] = {"ca", "challenge", "dns", "eab", "profile"};
 
 	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-		if (config_setting_get_member(s, keys[i]))
+		if (config_setting_get_member(s, keys[i]) &&
+			!(text_eq(keys[i], "dns") && config_acme_lends_token(s)))
 			config_warning(r, config_setting_get_member(s, keys[i]),
 				"has no effect with directory = \"" CONFIG_ACME_INTERNAL "\"");
 }
@@ -338,6 +349,8 @@ void config_read_acme(struct config_reader *r, const config_setting_t *s, void *
 	if (r->errors->n_errors > errors)
 		return;
 	if (text_eq(acme->directory, CONFIG_ACME_INTERNAL)) {
+		if (config_acme_lends_token(s))
+			check_provider(r, dns, &acme->dns);
 		warn_unused_by_internal_ca(r, s);
 		return;
 	}
@@ -347,7 +360,7 @@ void config_read_acme(struct config_reader *r, const config_setting_t *s, void *
 		config_error_found(r, config_setting_get_member(s, "agree_tos"),
 			"true: the certificate authority requires agreement to its terms of "
 			"service");
-	if (dns && acme->challenge != ACME_DNS_01)
+	if (dns && acme->challenge != ACME_DNS_01 && !config_acme_lends_token(s))
 		config_warning(r, dns, "has no effect without challenge = \"dns-01\"");
 	else if (dns)
 		check_provider(r, dns, &acme->dns);

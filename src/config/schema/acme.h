@@ -8,6 +8,9 @@
 /* Reads the top-level group into a struct config_acme. */
 void config_read_acme(struct config_reader *r, const config_setting_t *s, void *to);
 
+/* Tells whether dns_failover uses the token of this `acme` group. */
+bool config_acme_lends_token(const config_setting_t *acme);
+
 /* Reads the `acme` key of a listener or route into a struct config_acme_use. */
 void config_read_acme_use(struct config_reader *r, const config_setting_t *s, void *to);
 
@@ -18,12 +21,9 @@ struct config_cert_names config_read_dns_names(
 /* Reads the path of a file that only aegislb-acme may read into a const char *. */
 config_read_fn config_read_secret_path;
 
-/* The key `api_url` of a struct with that member. */
+/* For the keys named `api_url`. */
 enum { CONFIG_API_URL_MAX = 1024 };
 bool config_is_api_url(const char *text);
-#define CONFIG_KEY_API_URL(type)                                                                   \
-	CONFIG_KEY_TEXT("api_url", type, api_url, CONFIG_API_URL_MAX, config_is_api_url, "a URL",  \
-		.secret = SECRET_URL_TOKENS)
 
 /* Reads cluster.tls_keys into a struct config_tls_keys. Call after reading cluster.keys. */
 void config_read_tls_keys(struct config_reader *r, const config_setting_t *s, void *to);

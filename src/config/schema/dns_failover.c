@@ -30,7 +30,8 @@ static const struct config_key keys[] = {
 		.required = true,
 		.expected = "a list of DNS names"},
 	CONFIG_KEY_OWN("token_file", config_dns_failover, token_file, config_read_secret_path),
-	CONFIG_KEY_API_URL(config_dns_failover),
+	CONFIG_KEY_TEXT("api_url", config_dns_failover, api_url, CONFIG_API_URL_MAX,
+		config_is_api_url, "a URL", .secret = SECRET_URL_TOKENS),
 	{0},
 };
 

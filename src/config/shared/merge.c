@@ -136,7 +136,7 @@ bool config_shared_merge(struct config_reader *r, config_setting_t *root)
 void config_shared_keep_node_settings(config_setting_t *root)
 {
 	static const char *const removed[] = {"sites", "listeners", "backends", "middleware",
-		"discovery", "acme", "redis", "alerts", NULL};
+		"discovery", "acme", "dns_failover", "redis", "alerts", NULL};
 
 	for (int i = config_setting_length(root); i-- > 0;)
 		if (is_one_of(config_setting_name(child(root, i)), removed))

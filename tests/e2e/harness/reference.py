@@ -110,6 +110,10 @@ def add_top_level(text: str) -> str:
     listeners = [f'{{ name = {name}; mode = "http"; bind = 80; routes = (); }}'
                  for name in re.findall(r'entrypoint\s*=\s*("[^"]+")', text) if "sites" not in keys_of(text)]
     needs_acme = "acme" in keys_of(text, 2) or "sites" in keys_of(text)
+    cluster = ENTRIES["cluster"].example
+    if "dns_failover" in keys_of(text):
+        needs_acme |= "token_file" not in keys_of(text, 1)
+        cluster = cluster.replace("{", "{ " + ENTRIES["cluster.public_addresses"].example, 1)
     return add_missing(text, {
         "listeners": f"listeners = ({', '.join(listeners)});",
         "backends": f"backends = ({', '.join(backends)});",
@@ -117,7 +121,7 @@ def add_top_level(text: str) -> str:
         "status": f"status = {{ {ENTRIES['status.http'].example} }};",
         "acme": f"acme = {{ agree_tos = true; {ENTRIES['acme.dns'].example} }};" if needs_acme else "",
         "redis": ENTRIES["redis"].example,
-        "cluster": ENTRIES["cluster"].example,
+        "cluster": cluster,
     })
 
 

@@ -22,6 +22,8 @@ EXCEPTIONS = {
     "acme.agree_tos": "it has one valid value",
     "acme.directory": "another CA needs an ACME server; see tests/e2e/acme",
     "backends.members": "it needs a cluster with two tiers",
+    **{key: "it needs Cloudflare's API, whose default URL no test may reach"
+       for key in ENTRIES if key.startswith("dns_failover")},
     "listeners.local_hosts": "it needs two listeners that belong together; see tests/e2e/cluster/test_local_hosts.py",
 }
 COVERED = [key for key in ENTRIES if key not in NEED_RESTART and key not in EXCEPTIONS]
@@ -150,6 +152,7 @@ VALUES = {
 
     "peers": [["10.10.10.10", "10.10.10.11"], ["10.10.10.11", "10.10.10.10"]], "tls_keys": files("tls"),
     "admin_keys": [["@admin"], ["@admin", ENTRIES["cluster.admin_keys"].example.split('"')[1]]],
+    "public_addresses": [["10.10.10.10"], ["10.10.10.11"]],
     "vips.address": [f"10.10.10.{last}/24" for last in (100, 101, 102, 103)], "interface": ["eth0"],
     "group": ["one", "two"], "prefer": ["lb-01", "lb-02"],
     "track": [[{"command": "true"}], [{"command": "exit 0"}]], "notify": files("sh"),

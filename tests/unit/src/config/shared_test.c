@@ -363,6 +363,19 @@ Test(shared, local_file_may_refer_to_a_revision_that_is_still_missing)
 	cr_expect_null(start(config_load));
 }
 
+Test(shared, dns_failover_may_wait_for_its_token_and_needs_no_public_address)
+{
+	static const char local[] = LOCAL "dns_failover = { names = \"a.test\"; };";
+
+	case_file("t.conf", local);
+	cr_assert(start(config_load), "%s", error());
+	cr_expect(loaded->shared->is_waiting && loaded->dns_failover.n_names == 0);
+	activate();
+	cr_assert(load(local, WEB "dns_failover = { token_file = \"/proc/self/cwd/t.conf\"; };"),
+		"%s", error());
+	cr_expect_eq(loaded->dns_failover.n_names, 1);
+}
+
 /* --- what only an accepted revision may contain --- */
 
 static void expect_current_names(void)

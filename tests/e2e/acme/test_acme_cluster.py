@@ -28,8 +28,8 @@ from nacl.exceptions import CryptoError
 from harness import metric_names
 from harness.actors import AEGISCTL, AEGISLB
 from harness.lab import SLOW, Process, wait_until
-from harness.labs.acme_lab import Cloudflare
 from harness.labs.cluster.acme_cluster import CA_ADDRESS, DEPLOYMENT, REDIRECT, AcmeCluster, has_private_key
+from harness.peers.cloudflare import Cloudflare
 from harness.peers.docker_mock import Docker
 from harness.peers.stranger import Stranger, hash_of, pack
 from harness.peers.threaded_server import CallbackServer, tls_context

@@ -18,9 +18,10 @@ import pytest
 
 from harness import lab
 from harness.labs import acme_lab
+from harness.labs.acme_lab import HELPER, Job
+from harness.peers.cloudflare import Cloudflare
 from harness.peers.threaded_server import CallbackServer, tls_context
 
-HELPER = os.path.join(os.path.dirname(os.environ.get("AEGISLB", "")), "aegislb-acme")
 LOCAL = "127.0.0.1"
 EAB_KEY = "c2VjcmV0LXNlY3JldC1zZWNyZXQtc2VjcmV0LXNlY3JldC0-Pj4_Pz8"
 PROFILES = {"default": {"description": "", "validityPeriod": 90 * 86400},
@@ -76,61 +77,6 @@ class Responder:
         self.listener.close()
 
 
-class Job:
-    """One run of the helper. It accepts every event, and passes challenges to `responder`."""
-
-    def __init__(self, machine, job, responder=None):
-        self.events, self.responder = [], responder
-        with lab.inside(machine):
-            self.popen = subprocess.Popen([*lab.DIE_WITH_PARENT, HELPER], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                          stderr=subprocess.PIPE, text=True,
-                                          env={k: v for k, v in os.environ.items() if "proxy" not in k.lower()})
-        self.write(job)
-
-    def write(self, value):
-        self.popen.stdin.write((value if isinstance(value, str) else json.dumps(value)) + "\n")
-        self.popen.stdin.flush()
-
-    def until(self, **wanted):
-        """Returns the next event with these members, unanswered. Without any, reads to the end."""
-        for line in self.popen.stdout:
-            self.events.append(event := json.loads(line))
-            if wanted and wanted.items() <= event.items():
-                return event
-            if event["event"] == "challenge" and self.responder:
-                self.responder.serve(event)
-            if event["event"] in ("account", "challenge"):
-                self.write({"ok": True})
-        assert not wanted, self.events
-
-    def all(self, kind):
-        return [event for event in self.events if event["event"] == kind]
-
-    def result(self, kind):
-        self.until()
-        with self.popen:
-            assert self.popen.stderr.read() == ""
-        results = self.all("certificate") + self.all("renewal_info") + self.all("error")
-        assert [event["event"] for event in results] == [kind], self.events
-        assert self.popen.returncode == (kind == "error")
-        return results[0]
-
-    def error(self, kind, text=""):
-        error = self.result("error")
-        assert error["kind"] == kind and text in error["message"], error
-        return error
-
-    def kill(self):
-        with self.popen:
-            self.popen.kill()
-
-    def account(self):
-        return {"account_key": self.all("account")[-1]["key"], "account_url": self.all("account")[-1]["url"]}
-
-    def warnings(self):
-        return " ".join(event["message"] for event in self.all("warning"))
-
-
 class Bench:
     """A CA, and a domain that only this test uses."""
 
@@ -139,7 +85,7 @@ class Bench:
         self.domain = f"d{uuid.uuid4().hex[:8]}.test"
         self.record = f"_acme-challenge.{self.domain}"
         self.responder = Responder(self.machine, folder)
-        self.cloudflare = acme_lab.Cloudflare(self.machine, ca.dns, ["other.test", self.domain], page_size=2)
+        self.cloudflare = Cloudflare(self.machine, ca.dns, ["other.test", self.domain], page_size=2)
         self.running = [self.responder, self.cloudflare]
         (folder / "token").write_text(self.cloudflare.token + "\n")
 

@@ -11,8 +11,9 @@ import pytest
 
 from harness.actors import AEGISLB
 from harness.lab import inside, ip, wait_until
-from harness.labs.acme_lab import Cloudflare, Pebble
+from harness.labs.acme_lab import Pebble
 from harness.labs.installed_lab import TOP, installed_machines, join_tokens
+from harness.peers.cloudflare import Cloudflare
 from harness.processes import successors
 from harness.town import VIP, Node
 

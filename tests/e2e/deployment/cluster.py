@@ -16,8 +16,9 @@ from deployment import image, services
 from deployment.machine import Machine
 from harness import lab
 from harness.lab import SLOW, wait_until
-from harness.labs.acme_lab import Cloudflare, Pebble
+from harness.labs.acme_lab import Pebble
 from harness.labs.installed_lab import join_tokens
+from harness.peers.cloudflare import Cloudflare
 
 ADDRESSES = {"client": 50, "gateway": 1, "lb-01": 10, "lb-02": 11, "aegis-01": 103, "aegis-02": 104,
              "lb-03": 12, "aegis-03": 105, "lb-20": 20, "lb-21": 21, "lb-22": 22, "lb-23": 23, "lb-24": 24,

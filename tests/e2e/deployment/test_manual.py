@@ -9,8 +9,9 @@ import pytest
 from deployment import image
 from harness import lab
 from harness.lab import wait_until
-from harness.labs.acme_lab import Cloudflare, Pebble
+from harness.labs.acme_lab import Pebble
 from harness.peers import api_mocks
+from harness.peers.cloudflare import Cloudflare
 
 VIP = "10.10.10.200"
 PAGES = sorted(image.SOURCE.glob("doc/*.md"))

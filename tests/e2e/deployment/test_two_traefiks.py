@@ -13,8 +13,8 @@ from deployment import image, services
 from deployment.cluster import PUBLIC_CLIENT, VIP, VPN_CLIENT, on_each
 from deployment.traefiks import PUBLIC, Traefiks
 from harness.lab import wait_until
-from harness.labs.acme_lab import Cloudflare
 from harness.labs.installed_lab import join_tokens
+from harness.peers.cloudflare import Cloudflare
 
 BEFORE = ["301", "200", "200", "301", "200", "200", "403", "200", "200", "200", "200"]
 OWN_SITES = ("git.example.com", "blog.example.net")

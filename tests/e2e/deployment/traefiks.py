@@ -8,7 +8,8 @@ from pathlib import Path
 from deployment import image, services
 from deployment.cluster import ADDRESSES, GATEWAY, PUBLIC_CLIENT, Deployment, on_each
 from harness import lab
-from harness.labs.acme_lab import Cloudflare, Pebble
+from harness.labs.acme_lab import Pebble
+from harness.peers.cloudflare import Cloudflare
 
 PUBLIC = "203.0.113.15"
 MACHINES = ("lb-01", "lb-02", "aegis-01", "aegis-02")

@@ -20,10 +20,11 @@ import pytest
 from harness import denials
 from harness.actors import AEGISLB
 from harness.lab import SANITIZED, Process, libc, wait_until
-from harness.labs.acme_lab import Cloudflare, Pebble
+from harness.labs.acme_lab import Pebble
 from harness.labs.cluster.acme_cluster import CA_ADDRESS
 from harness.labs.sandbox_lab import HOOK_TOKEN, probed_node, write_file  # noqa: F401
 from harness.peers import docker_mock
+from harness.peers.cloudflare import Cloudflare
 from harness.peers.threaded_server import CallbackServer
 from harness.processes import is_confined, keeper_of
 

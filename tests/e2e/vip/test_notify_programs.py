@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from harness.lab import wait_until
-from harness.labs.acme_lab import Cloudflare
 from harness.peers.api_mocks import TOKEN, Api, HetznerCloud, HetznerRobot, hetzner_error
+from harness.peers.cloudflare import Cloudflare
 from harness.town import VIP
 
 PROGRAMS = Path(__file__).parents[3] / "contrib/notify"

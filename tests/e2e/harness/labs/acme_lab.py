@@ -1,30 +1,26 @@
-"""Servers for ACME tests: the Pebble CA with its DNS server, and a mock of Cloudflare's API.
+"""Servers for ACME tests: the Pebble CA with its DNS server. Job runs aegislb-acme as the daemon would.
 
 Each server runs on one machine of a test network and can be controlled from any other. Add it to `site.others`, or
 call end(). AEGISLB_PEBBLE names a folder with other builds of pebble and pebble-challtestsrv.
 
     ca = Pebble(machine, "10.10.10.50", tmp_path / "pebble", default_ip=VIP)
-    cloudflare = Cloudflare(machine, ca.dns, ["example.org"])
 """
 
 import functools
 import json
 import os
-import re
 import shutil
 import socket
 import ssl
 import subprocess
-import threading
-import time
-import urllib.parse
 import urllib.request
-import uuid
 
 import pytest
 
-from harness.lab import SLOW, Process, inside, wait_until
-from harness.peers.threaded_server import CallbackServer
+from harness.lab import DIE_WITH_PARENT, SLOW, Process, inside, wait_until
+
+HELPER = os.path.join(os.path.dirname(os.environ.get("AEGISLB", "")), "aegislb-acme")
+RESULTS = "certificate", "renewal_info", "records", "changed", "error"
 
 
 def program(name):
@@ -173,127 +169,56 @@ class Pebble:
         self.dns.end()
 
 
-class Cloudflare:
-    """A mock of the zone and DNS record calls of Cloudflare's API v4, from its documentation and reported responses.
+class Job:
+    """One run of the helper. It accepts every event, and passes challenges to `responder`."""
 
-    It listens at `url` on the loopback interface of `machine`, and of each machine passed to listen(). It can also be
-    the `respond` function of an api_mocks.Api; then `machine` and `dns` may be None. TXT records are copied to `dns`
-    while `publishing` is true. Each entry of `faults` is (method, status, headers), and replaces one response.
-    """
+    def __init__(self, machine, job, responder=None):
+        self.events, self.responder = [], responder
+        with inside(machine):
+            self.popen = subprocess.Popen([*DIE_WITH_PARENT, HELPER], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                          stderr=subprocess.PIPE, text=True,
+                                          env={k: v for k, v in os.environ.items() if "proxy" not in k.lower()})
+        self.write(job)
 
-    TOKEN = "test-token_0123456789abcdefghijklmnopqrs"
-    WRONG_TOKEN = "wrong-token_0123456789abcdefghijklmnopqr"
-    PREFIX = "/client/v4"
+    def write(self, value):
+        self.popen.stdin.write((value if isinstance(value, str) else json.dumps(value)) + "\n")
+        self.popen.stdin.flush()
 
-    def __init__(self, machine, dns, zones, page_size=50, port=8787):
-        self.dns, self.page_size, self.port = dns, page_size, port
-        self.url = f"http://127.0.0.1:{port}{self.PREFIX}"
-        self.token, self.publishing = self.TOKEN, dns is not None
-        self.zones = [{"id": uuid.uuid4().hex, "name": name, "status": "active"} for name in zones]
-        self.records, self.requests, self.faults, self.servers = [], [], [], []
-        self.zone_of = {}
-        self.lock = threading.RLock()
-        if machine:
-            self.listen(machine)
+    def until(self, **wanted):
+        """Returns the next event with these members, unanswered. Without any, reads to the end."""
+        for line in self.popen.stdout:
+            self.events.append(event := json.loads(line))
+            if wanted and wanted.items() <= event.items():
+                return event
+            if event["event"] == "challenge" and self.responder:
+                self.responder.serve(event)
+            if event["event"] in ("account", "challenge"):
+                self.write({"ok": True})
+        assert not wanted, self.events
 
-    def listen(self, machine):
-        self.servers.append(CallbackServer(machine, "127.0.0.1", self.port, self.respond))
+    def all(self, kind):
+        return [event for event in self.events if event["event"] == kind]
 
-    def add(self, zone, name, content, comment=None, age=0, **more):
-        """Adds a record, by default of type TXT, to the zone of that name."""
-        created = time.strftime("%FT%T.123456Z", time.gmtime(time.time() - age))
-        record = {"id": uuid.uuid4().hex, "type": "TXT", "name": name, "content": content, "ttl": 1, "proxied": False,
-                  "comment": comment, "created_on": created, **more}
-        with self.lock:
-            self.records.append(record)
-            self.zone_of[record["id"]] = zone
-            if self.publishing and record["type"] == "TXT":
-                self.dns.add_txt(name, content.strip('"'))
-        return record
+    def result(self, kind):
+        self.until()
+        with self.popen:
+            assert self.popen.stderr.read() == ""
+        results = [event for event in self.events if event["event"] in RESULTS]
+        assert [event["event"] for event in results] == [kind], self.events
+        assert self.popen.returncode == (kind == "error")
+        return results[0]
 
-    def publish(self, name):
-        """Makes DNS return the current TXT records of `name`."""
-        with self.lock:
-            self.dns.clear_txt(name)
-            for record in self.records:
-                if (record["type"], record["name"]) == ("TXT", name):
-                    self.dns.add_txt(name, record["content"].strip('"'))
+    def error(self, kind, text=""):
+        error = self.result("error")
+        assert error["kind"] == kind and text in error["message"], error
+        return error
 
-    @staticmethod
-    def error(status, code, message, cause=None, headers=None):
-        """`cause` is the code and the message of an `error_chain`."""
-        chain = {"error_chain": [{"code": cause[0], "message": cause[1]}]} if cause else {}
-        errors = [{"code": code, "message": message, **chain}]
-        return status, headers or {}, {"success": False, "errors": errors, "messages": [], "result": None}
+    def kill(self):
+        with self.popen:
+            self.popen.kill()
 
-    @staticmethod
-    def success(result, **more):
-        return 200, {}, {"success": True, "errors": [], "messages": [], "result": result, **more}
+    def account(self):
+        return {"account_key": self.all("account")[-1]["key"], "account_url": self.all("account")[-1]["url"]}
 
-    def page(self, items, query):
-        for key in ("name", "type"):
-            items = [item for item in items if key not in query or item[key].lower() == query[key].lower()]
-        items = [item for item in items if (item.get("comment") or "").startswith(query.get("comment.startswith", ""))]
-        size, page = min(int(query.get("per_page", 20)), self.page_size), int(query.get("page", 1))
-        result = items[(page - 1) * size:page * size]
-        return self.success(result, result_info={"page": page, "per_page": size, "count": len(result),
-                                                 "total_count": len(items), "total_pages": -(-len(items) // size)})
-
-    def __call__(self, request):
-        status, headers, body = self.respond(request.method, f"{request.path}?{urllib.parse.urlencode(request.query)}",
-                                             request.headers, json.dumps(request.body))
-        return status, body, headers
-
-    def respond(self, method, target, headers, body):
-        url = urllib.parse.urlsplit(target)
-        path, query = url.path.removeprefix(f"{self.PREFIX}/").split("/"), dict(urllib.parse.parse_qsl(url.query))
-        authorization = headers.get("Authorization", "")
-        with self.lock:
-            self.requests.append((method, target))
-            if self.faults and self.faults[0][0] == method:
-                _, status, extra = self.faults.pop(0)
-                if status >= 500:
-                    return status, extra, f"error code: {status}".encode()
-                return self.error(status, 971, "Please wait and consider throttling your request speed", None, extra)
-            if not re.fullmatch(r"Bearer [\w-]{40,}", authorization):
-                return self.error(400, 6003, "Invalid request headers",
-                                  (6111, "Invalid format for Authorization header"))
-            if authorization != f"Bearer {self.token}":
-                return self.error(403, *((9109, "Invalid access token") if path == ["zones"]
-                                         else (10000, "Authentication error")))
-            if (method, path) == ("GET", ["zones"]):
-                return self.page(self.zones, query)
-            for zone in self.zones:
-                if path[:3] == ["zones", zone["id"], "dns_records"]:
-                    return self.respond_in_zone(zone["name"], method, path[3:], query, body)
-            return self.error(404, 7003, f"Could not route to {url.path}, perhaps your object identifier is invalid?")
-
-    def respond_in_zone(self, zone, method, path, query, body):
-        records = [record for record in self.records if self.zone_of[record["id"]] == zone]
-        if method == "GET":
-            return self.page(records, query)
-        new = {} if method == "DELETE" else json.loads(body)
-        if new and not ({"name", "type", "ttl"} <= new.keys() and (new["ttl"] == 1 or 60 <= new["ttl"] <= 86400)
-                        and len(new.get("comment", "")) <= 100):
-            return self.error(400, 1004, "DNS Validation Error")
-        if method == "POST":
-            if not f".{new['name']}".endswith(f".{zone}"):  # a name outside the zone is taken as relative
-                new["name"] += f".{zone}"
-            if any((record["name"], record["content"]) == (new["name"], new["content"]) for record in records):
-                return self.error(400, 81058, "An identical record already exists.")
-            return self.success(self.add(zone, **new))
-        for record in records:
-            if [record["id"]] == path and method == "PATCH":
-                record.update(new)
-                return self.success(record)
-            if [record["id"]] == path:
-                self.records.remove(record)
-                # The DNS server can only clear a whole name, which would hide another order's records for a moment.
-                if not any((other["type"], other["name"]) == ("TXT", record["name"]) for other in self.records):
-                    self.publish(record["name"])
-                return self.success({"id": record["id"]})
-        return self.error(404, 81044, "Record does not exist.")
-
-    def end(self):
-        for server in self.servers:
-            server.end()
+    def warnings(self):
+        return " ".join(event["message"] for event in self.all("warning"))

@@ -16,9 +16,9 @@ import pytest
 from harness.actors import AEGISLB
 from harness.clock import Clock
 from harness.lab import SLOW, wait_until
-from harness.labs.acme_lab import Cloudflare
 from harness.labs.cluster.acme_cluster import CA_ADDRESS, CLUSTER, COMMON, Member
 from harness.labs.discovery_lab import router
+from harness.peers.cloudflare import Cloudflare
 from harness.peers.docker_mock import Docker
 from harness.peers.threaded_server import CallbackServer
 from harness.processes import is_running
@@ -109,6 +109,7 @@ class Pair(contextlib.ExitStack):
             [*self.clock.prefix(), sys.executable, tls_client.__file__, self.ca.root, str(30 * SLOW)],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         dns = Cloudflare(None, None, ["example.org"])
+        dns.limit = None  # the calls of a year take minutes
         self.callback(dns.end)
         more = f'tls_keys = "{folder}/tls.key"; vips = ( {{ address = "{VIP}/24"; interface = "eth0"; }} );'
         self.nodes = [Node(self, name, ca=self.ca.url, shared=folder, dns=dns.url, more=more, down_for=int(1 + SLOW))

@@ -12,8 +12,9 @@ from string import Template
 
 from harness.actors import AEGISLB
 from harness.lab import SLOW, Process, wait_until
-from harness.labs.acme_lab import Cloudflare, Pebble
+from harness.labs.acme_lab import Pebble
 from harness.labs.platform_lab import HOSTS, MOVED
+from harness.peers.cloudflare import Cloudflare
 from harness.town import VIP, Node, genkey
 
 DEPLOYMENT = [*HOSTS, *MOVED, "traefik.rbnk.uk"]

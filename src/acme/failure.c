@@ -80,6 +80,7 @@ json_t *failure_event(const struct failure *f, const char *step)
 		[FAILURE_CA] = "ca",
 		[FAILURE_VALIDATION] = "validation",
 		[FAILURE_DNS] = "dns",
+		[FAILURE_CONFLICT] = "conflict",
 		[FAILURE_TIMEOUT] = "timeout",
 		[FAILURE_CANCELLED] = "cancelled",
 	};

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { BODY_MAX = 1024 * 1024, CONNECT_SECONDS = 15, REQUEST_SECONDS = 60, CANCEL_CHECK_MS = 100 };
+enum { MIB = 1024 * 1024, CONNECT_SECONDS = 15, REQUEST_SECONDS = 60, CANCEL_CHECK_MS = 100 };
 
 struct http {
 	struct channel *ch;
@@ -18,6 +18,7 @@ struct http {
 /* The state of one request. */
 struct transfer {
 	struct http_response *response;
+	size_t body_max;
 	struct curl_slist *headers;
 	char *retry_after, *date;
 	char error[CURL_ERROR_SIZE];
@@ -55,10 +56,11 @@ const char *http_response_cause(const struct http_response *response)
 
 static size_t on_body(char *data, size_t one, size_t size, void *arg)
 {
-	struct http_response *r = arg;
+	const struct transfer *t = arg;
+	struct http_response *r = t->response;
 
 	(void)one;
-	if (size > BODY_MAX - r->size)
+	if (size > t->body_max - r->size)
 		return 0;
 	r->body = must(realloc(r->body, r->size + size + 1));
 	memcpy(r->body + r->size, data, size);
@@ -128,16 +130,17 @@ static void configure(CURL *easy, const struct http_request *request, struct tra
 	curl_easy_setopt(easy, CURLOPT_USERAGENT, "aegislb/" PACKAGE_VERSION);
 	curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_SECONDS);
-	curl_easy_setopt(easy, CURLOPT_TIMEOUT, (long)REQUEST_SECONDS);
+	curl_easy_setopt(easy, CURLOPT_TIMEOUT,
+		(long)(request->seconds ? request->seconds : REQUEST_SECONDS));
 	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, t->error);
 	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
-	curl_easy_setopt(easy, CURLOPT_WRITEDATA, t->response);
+	curl_easy_setopt(easy, CURLOPT_WRITEDATA, t);
 	curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
 	curl_easy_setopt(easy, CURLOPT_HEADERDATA, t);
 }
 
-static bool check_result(
-	struct failure *f, const struct http_request *request, CURLcode code, const char *error)
+static bool check_result(struct failure *f, const struct http_request *request, CURLcode code,
+	const struct transfer *t)
 {
 	char shown[HTTP_SHOWN_URL_SIZE];
 
@@ -145,9 +148,10 @@ static bool check_result(
 		return true;
 	redact(request->url, shown, sizeof(shown));
 	if (code == CURLE_WRITE_ERROR)
-		return fail(f, FAILURE_CA, "the response of %s is larger than 1 MiB", shown);
+		return fail(f, FAILURE_CA, "the response of %s is larger than %zu MiB", shown,
+			t->body_max / MIB);
 	return fail(f, code == CURLE_SSL_CACERT_BADFILE ? FAILURE_CONFIG : FAILURE_NETWORK,
-		"request to %s failed: %s", shown, *error ? error : curl_easy_strerror(code));
+		"request to %s failed: %s", shown, *t->error ? t->error : curl_easy_strerror(code));
 }
 
 static bool run(struct http *http, const struct http_request *request, const struct transfer *t)
@@ -162,8 +166,7 @@ static bool run(struct http *http, const struct http_request *request, const str
 		code = curl_multi_perform(http->multi, &count);
 		done = curl_multi_info_read(http->multi, &count);
 		if (done)
-			return check_result(
-				&http->ch->failure, request, done->data.result, t->error);
+			return check_result(&http->ch->failure, request, done->data.result, t);
 		if (code == CURLM_OK)
 			code = curl_multi_poll(http->multi, NULL, 0, CANCEL_CHECK_MS, NULL);
 	}
@@ -182,7 +185,8 @@ static unsigned retry_after(const struct transfer *t)
 bool http_send(
 	struct http *http, const struct http_request *request, struct http_response *response)
 {
-	struct transfer t = {.response = response};
+	struct transfer t = {.response = response,
+		.body_max = (size_t)MIB * (request->body_mib ? request->body_mib : 1)};
 	CURL *easy;
 	bool ok;
 

@@ -12,6 +12,7 @@ struct http_request {
 	const char *bearer;		 /* optional */
 	const char *ca_file;		 /* NULL: the system's roots */
 	bool allow_plain;		 /* accept an http URL */
+	unsigned seconds, body_mib; /* limits for the request and its response; 0: 60 s, 1 MiB */
 };
 
 /* Start with a zeroed response. A request releases the previous content. */

@@ -10,7 +10,7 @@
 #include <errno.h>
 #include <string.h>
 
-enum { SECONDS_MAX = 86400, SECRET_MAX = 4096, DNS_PORT = 53 };
+enum { SECONDS_MAX = 86400, SECRET_MAX = 4096, DNS_PORT = 53, TTL_MAX = 86400 };
 
 static bool is_absent(const json_t *value)
 {
@@ -168,7 +168,8 @@ static bool read_names(const json_t *list, struct job *job, struct failure *f)
 			return false;
 	}
 	job->requested = list;
-	drop_covered_names(job);
+	if (job->kind == JOB_ORDER || job->kind == JOB_ISSUE)
+		drop_covered_names(job);
 	return true;
 }
 
@@ -211,6 +212,52 @@ static bool read_order(const json_t *json, struct job *job, struct failure *f)
 	return !job_uses(job, "dns-01") || read_dns(json_object_get(json, "dns"), &job->dns, f);
 }
 
+static bool check_change(const struct job *job, const json_t *change, struct failure *f)
+{
+	json_int_t ttl = json_integer_value(json_object_get(change, "ttl"));
+	bool is_listed = false;
+
+	for (size_t i = 0; i < job->n_names; i++)
+		is_listed |= member_is(change, "name", job->names[i]);
+	if (!is_listed)
+		return fail(f, FAILURE_CONFIG,
+			"changes: found \"%s\", expected a name of dns_failover.names",
+			member_or(change, "name", ""));
+	if (strlen(member_or(change, "comment", "")) > JOB_COMMENT_MAX)
+		return fail(
+			f, FAILURE_CONFIG, "comment: expected at most %d bytes", JOB_COMMENT_MAX);
+	if (member_is(change, "action", "mark") || member_is(change, "action", "delete"))
+		return text_is_base64url(member(change, "id")) ||
+		       fail(f, FAILURE_CONFIG, "id: expected the identifier of a record");
+	if (!member_is(change, "action", "add"))
+		return fail(f, FAILURE_CONFIG, "action: expected add, mark or delete");
+	if (!addr_parse_ip(member_or(change, "address", ""), &(struct addr){0}))
+		return fail(f, FAILURE_CONFIG, "address: expected an IP address");
+	return (ttl >= 1 && ttl <= TTL_MAX) ||
+	       fail(f, FAILURE_CONFIG, "ttl: expected 1 to %d seconds", TTL_MAX);
+}
+
+static bool read_records_job(const json_t *json, struct job *job, struct failure *f)
+{
+	if (!read_names(json_object_get(json, "names"), job, f) ||
+		!read_dns(json_object_get(json, "dns"), &job->dns, f))
+		return false;
+	if (job->dns.program)
+		return fail(f, FAILURE_CONFIG, "provider: found \"exec\", expected cloudflare");
+	job->zones = json_object_get(json, "zones");
+	if (job->kind == JOB_READ_RECORDS)
+		return true;
+	job->changes = json_object_get(json, "changes");
+	if (!json_is_array(job->changes) || json_array_size(job->changes) > JOB_CHANGES_MAX)
+		return fail(f, FAILURE_CONFIG, "changes: expected an array of at most %d changes",
+			JOB_CHANGES_MAX);
+	for (size_t i = 0; i < json_array_size(job->changes); i++) {
+		if (!check_change(job, json_array_get(job->changes, i), f))
+			return false;
+	}
+	return true;
+}
+
 bool job_parse(const json_t *json, struct job *job, struct failure *f)
 {
 	json_int_t version = json_integer_value(json_object_get(json, "version"));
@@ -232,6 +279,11 @@ bool job_parse(const json_t *json, struct job *job, struct failure *f)
 		return read_names(json_object_get(json, "names"), job, f) &&
 		       read_key_type(json, job, f);
 	}
+	if (member_is(json, "job", "read_records") || member_is(json, "job", "change_records")) {
+		job->kind = member_is(json, "job", "read_records") ? JOB_READ_RECORDS
+								   : JOB_CHANGE_RECORDS;
+		return read_records_job(json, job, f);
+	}
 	if (!url_split(job->directory).is_https)
 		return fail(f, FAILURE_CONFIG, "directory: expected an https URL");
 	if (member_is(json, "job", "order")) {
@@ -240,7 +292,8 @@ bool job_parse(const json_t *json, struct job *job, struct failure *f)
 	}
 	if (!member_is(json, "job", "renewal_info"))
 		return fail(f, FAILURE_CONFIG,
-			"job: found \"%s\", expected order, renewal_info or issue",
+			"job: found \"%s\", expected order, renewal_info, issue, read_records or "
+			"change_records",
 			member_or(json, "job", ""));
 	return job->certificate || fail(f, FAILURE_CONFIG, "certificate is missing");
 }

@@ -7,6 +7,7 @@
 #include "net/addr.h"
 
 enum { JOB_VERSION = 1, JOB_NAMES_MAX = 100, JOB_RESOLVERS_MAX = 8 };
+enum { JOB_CHANGES_MAX = 200, JOB_COMMENT_MAX = 100 }; /* the limits of Cloudflare's free plan */
 
 /* A secret that is given either directly or as a file. */
 struct job_secret {
@@ -22,7 +23,7 @@ struct job_dns {
 	unsigned propagation_timeout, propagation_delay;
 };
 
-enum job_kind { JOB_ORDER, JOB_RENEWAL_INFO, JOB_ISSUE };
+enum job_kind { JOB_ORDER, JOB_RENEWAL_INFO, JOB_ISSUE, JOB_READ_RECORDS, JOB_CHANGE_RECORDS };
 
 struct job {
 	enum job_kind kind;
@@ -39,6 +40,9 @@ struct job {
 	const char *eab_key_id;
 	struct job_secret eab_key;
 	struct job_dns dns;
+
+	const json_t *zones;   /* by name; not validated */
+	const json_t *changes; /* each has a name of `names`, and the members of its action */
 };
 
 /* Fills `job` from `json`. Reads no file. */

@@ -1,4 +1,5 @@
-/* aegislb-acme runs one ACME job for the daemon. See doc/internals/acme-helper.md. */
+/* aegislb-acme runs one ACME or DNS job for the daemon. See doc/internals/acme-helper.md. */
+#include "acme/dns/addresses.h"
 #include "acme/internal_ca.h"
 #include "acme/order.h"
 #include "acme/renewal.h"
@@ -85,7 +86,10 @@ int main(int argc, char **argv)
 		fail(&ch.failure, FAILURE_INTERNAL, "cannot initialize libcurl");
 		return report(&ch, NULL);
 	}
-	status = run(&ch, &job);
+	if (job.kind == JOB_READ_RECORDS || job.kind == JOB_CHANGE_RECORDS)
+		status = report(&ch, addresses_run(&ch, &job));
+	else
+		status = run(&ch, &job);
 	curl_global_cleanup();
 	return status;
 }

@@ -4,6 +4,8 @@
 
 #include <strings.h>
 
+enum { RECORDS_SECONDS = 20 }; /* the timeout, to which each name adds a second */
+
 static json_t *dns_json(const struct config_acme_dns *dns)
 {
 	json_t *resolvers = dns->n_resolvers > 0 ? json_array() : json_null();
@@ -29,6 +31,19 @@ json_t *helper_input_acme_settings(const struct config_acme *conf)
 				 : json_null());
 }
 
+json_t *helper_input_records_settings(const struct config_dns_failover *conf)
+{
+	json_t *names = conf->n_names > 0 ? json_array() : NULL;
+
+	for (size_t i = 0; i < conf->n_names; i++)
+		json_array_append_new(names, json_string(conf->names[i]));
+	return names ? json_pack("{s:o,s:i,s:{s:s,s:s?,s:s?}}", "names", names, "timeout",
+			       RECORDS_SECONDS + (int)conf->n_names, "dns", "provider",
+			       "cloudflare", "token_file", conf->token_file, "api_url",
+			       conf->api_url)
+		     : NULL;
+}
+
 json_t *helper_input_pick(const json_t *from, const char *const *names)
 {
 	json_t *picked = json_object();
@@ -42,9 +57,13 @@ json_t *helper_input_acme(struct policy *p, int lease, const json_t *wanted)
 {
 	static const char *const chosen[] = {"version", "job", "names", "key_type", "certificate",
 		"roots", "account_key", "account_url", NULL};
-	json_t *job = helper_input_pick(wanted, chosen);
+	static const char *const chosen_for_records[] = {
+		"version", "job", "zones", "changes", NULL};
+	const char *kind = json_string_value(json_object_get(wanted, "job"));
+	bool is_records_job = text_eq(kind, "read_records") || text_eq(kind, "change_records");
+	json_t *job = helper_input_pick(wanted, is_records_job ? chosen_for_records : chosen);
 
-	if (json_object_update_new(job, policy_acme(p, lease)) == 0)
+	if (json_object_update_new(job, policy_acme(p, lease, is_records_job)) == 0)
 		return job;
 	json_decref(job);
 	return NULL;

@@ -9,6 +9,9 @@
 /* Returns the members of an ACME job that the serving process cannot choose. */
 json_t *helper_input_acme_settings(const struct config_acme *conf);
 
+/* The same for read_records and change_records. Returns NULL if the group is absent. */
+json_t *helper_input_records_settings(const struct config_dns_failover *conf);
+
 /* Build a job, or an HTTP request, from the untrusted `wanted`. NULL means that it is denied. */
 json_t *helper_input_acme(struct policy *p, int lease, const json_t *wanted);
 json_t *helper_input_alert(struct policy *p, const json_t *wanted);

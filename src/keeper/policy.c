@@ -69,6 +69,7 @@ static void grant_free(struct grant *g)
 	for (size_t kind = 0; kind < NEED_KINDS; kind++)
 		json_decref(g->needs[kind]);
 	json_decref(g->acme);
+	json_decref(g->records);
 	config_text_free(g->local);
 	textbuf_release(&g->reply);
 	free(g);
@@ -102,6 +103,7 @@ struct grant *policy_add(struct policy *p, const struct config *c)
 		return NULL;
 	g->local = c->text ? config_text_use(config_text_local(c->text)) : NULL;
 	g->acme = helper_input_acme_settings(&c->acme);
+	g->records = helper_input_records_settings(&c->dns_failover);
 	if (!add_needs(g, c->needs) || !write_reply(g, c) || !add_lasting(p, g, NEED_SECRET) ||
 		!add_lasting(p, g, NEED_PATTERN)) {
 		grant_free(g);
@@ -163,14 +165,15 @@ json_t *policy_list(struct policy *p, enum config_need kind)
 	return NULL;
 }
 
-json_t *policy_acme(struct policy *p, int lease)
+json_t *policy_acme(struct policy *p, int lease, bool is_records_job)
 {
 	json_t *settings = NULL;
 
 	pthread_mutex_lock(&p->_lock);
 	list_for_each (it, &p->_grants)
 		if (grant_of(it)->id == lease)
-			settings = json_deep_copy(grant_of(it)->acme);
+			settings = json_deep_copy(
+				is_records_job ? grant_of(it)->records : grant_of(it)->acme);
 	pthread_mutex_unlock(&p->_lock);
 	return settings;
 }

@@ -16,6 +16,7 @@ struct grant {
 	json_t *needs
 		[NEED_KINDS]; /* objects from a name or a command's ID to that name or command */
 	json_t *acme;	      /* the members of a job that come from the configuration */
+	json_t *records;      /* the same for the jobs of dns_failover, or NULL */
 	struct config_text *local; /* may be NULL */
 	struct textbuf reply;	   /* for struct config_lease */
 	struct list _node;
@@ -41,7 +42,7 @@ bool policy_has(struct policy *p, enum config_need kind, const char *name);
  * and to a member of one lease's grant. */
 json_t *policy_find(struct policy *p, enum config_need kind, const char *id);
 json_t *policy_list(struct policy *p, enum config_need kind);
-json_t *policy_acme(struct policy *p, int lease);
+json_t *policy_acme(struct policy *p, int lease, bool is_records_job);
 struct config_text *policy_text(struct policy *p, int lease);
 
 #endif

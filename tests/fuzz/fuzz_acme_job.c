@@ -19,6 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	}
 	BUG_ON(job.kind == JOB_RENEWAL_INFO ? !job.certificate : job.n_names == 0);
 	BUG_ON(job.n_names > JOB_NAMES_MAX || job.dns.n_resolvers > JOB_RESOLVERS_MAX);
+	BUG_ON(json_array_size(job.changes) > JOB_CHANGES_MAX);
 	for (size_t i = 0; i < job.n_names; i++)
 		BUG_ON(strpbrk(job.names[i], " /&?%:\n") || strchr(job.names[i] + 1, '*'));
 	return 0;

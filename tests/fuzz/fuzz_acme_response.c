@@ -1,4 +1,5 @@
-/* Any body or header value from a CA gives a valid event or a printable message. */
+/* Any body or header value from a CA or Cloudflare gives a valid event or a printable message. */
+#include "acme/dns/addresses.h"
 #include "acme/pki.h"
 #include "acme/renewal.h"
 #include "acme/text.h"
@@ -14,6 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	json_auto_t *json = json_loads(text, 0, NULL);
 	struct failure f;
 	json_auto_t *renewal = renewal_event(json, text_parse_retry_after(text, 1735790400), &f);
+	json_auto_t *addresses = addresses_select(json, NULL, "www.a.test", &f);
 	uint8_t bytes[64];
 	int64_t time;
 
@@ -25,6 +27,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 				  json_integer_value(json_object_get(renewal, "end")));
 	BUG_ON(text_parse_time(text, &time) && time > 253402387200); /* the year 10000 */
 	BUG_ON(text_decode_base64(text, bytes, sizeof(bytes)) > sizeof(bytes));
+	BUG_ON(json_array_size(addresses) > ADDRESSES_RECORDS_MAX);
 	fail_with_problem(&f, FAILURE_CA, "refused", json);
 	for (const char *c = f.message; *c; c++)
 		BUG_ON(*c < ' ' || *c > '~');

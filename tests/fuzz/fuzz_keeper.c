@@ -46,12 +46,14 @@ static void check_helper_input(const char *text)
 	json_auto_t *wanted = json_loads(text, 0, NULL);
 	json_auto_t *job = helper_input_acme(&keeper.policy, grant->id, wanted);
 	json_auto_t *alert = helper_input_alert(&keeper.policy, wanted);
-	const char *name;
+	const char *name, *kind = json_string_value(json_object_get(wanted, "job"));
 	json_t *value;
 
+	/* The configuration has no dns_failover. */
+	BUG_ON(!job != (text_eq(kind, "read_records") || text_eq(kind, "change_records")));
 	json_object_foreach(grant->acme, name, value)
 	{
-		BUG_ON(!json_equal(value, json_object_get(job, name)));
+		BUG_ON(job && !json_equal(value, json_object_get(job, name)));
 	}
 	BUG_ON(json_string_length(json_object_get(alert, "ca")) > 0);
 }

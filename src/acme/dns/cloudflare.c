@@ -9,7 +9,10 @@
 
 enum {
 	TTL = 120,
-	PAGE_SIZE = 50, /* the largest that the zone list accepts */
+	PAGE_SIZE = 50,	       /* the largest that the zone list accepts */
+	ZONE_PAGE_SIZE = 1000, /* for all records of a zone */
+	ZONE_PAGE_MIB = 8,     /* a TXT record can have 4 KiB */
+	FAILOVER_REQUEST_SECONDS = 10,
 	PAGES_MAX = 100,
 	RETRIES = 3,
 	ERRORS_MAX = 20,
@@ -17,6 +20,7 @@ enum {
 	BLOCKED_SECONDS = 300,	   /* how long Cloudflare blocks a client that exceeds its limit */
 	ABANDONED_SECONDS = 86400, /* the longest timeout of a job */
 	ERROR_INVALID_HEADERS = 6003, /* the token is malformed, or is a Global API Key */
+	ERROR_NO_RECORD = 81044,
 	ERROR_RECORD_EXISTS = 81057,
 	ERROR_IDENTICAL_RECORD = 81058,
 };
@@ -25,14 +29,18 @@ struct cloudflare {
 	struct channel *ch;
 	struct http *http;
 	char *api, *token;
-	json_t *zones;	/* by name: the zone, or null if the token sees none */
-	json_t *used;	/* the keys are the identifiers of the zones to clean */
-	json_t *values; /* the keys are the values that this job has published */
+	bool is_failover; /* the job is for dns_failover, so the daemon repeats it */
+	enum cloudflare_error error;
+	json_t *first_zones; /* the first page of the token's zones, or NULL */
+	json_t *zones;	     /* by name: the zone, or null if the token sees none */
+	json_t *used;	     /* the keys are the identifiers of the zones to clean */
+	json_t *values;	     /* the keys are the values that this job has published */
 	int64_t started;
 };
 
-struct cloudflare *cloudflare_new(struct channel *ch, struct http *http, const struct job_dns *dns)
+struct cloudflare *cloudflare_new(struct channel *ch, struct http *http, const struct job *job)
 {
+	const struct job_dns *dns = &job->dns;
 	char *token = job_read_secret(&dns->token, "Cloudflare API token", &ch->failure);
 	size_t length = strlen(dns->api_url);
 	struct cloudflare *cf;
@@ -46,6 +54,7 @@ struct cloudflare *cloudflare_new(struct channel *ch, struct http *http, const s
 		.api = text_format(
 			"%.*s", (int)length - (dns->api_url[length - 1] == '/'), dns->api_url),
 		.token = token,
+		.is_failover = job->kind != JOB_ORDER,
 		.zones = must(json_object()),
 		.used = must(json_object()),
 		.values = must(json_object()),
@@ -58,10 +67,16 @@ void cloudflare_free(struct cloudflare *cf)
 {
 	text_free(&cf->api);
 	text_free(&cf->token);
+	json_decref(cf->first_zones);
 	json_decref(cf->zones);
 	json_decref(cf->used);
 	json_decref(cf->values);
 	free(cf);
+}
+
+enum cloudflare_error cloudflare_last_error(const struct cloudflare *cf)
+{
+	return failure_is_final(&cf->ch->failure) ? CLOUDFLARE_FINAL : cf->error;
 }
 
 static const json_t *first_error(const struct http_response *r)
@@ -72,6 +87,18 @@ static const json_t *first_error(const struct http_response *r)
 static json_int_t error_code(const struct http_response *r)
 {
 	return json_integer_value(json_object_get(first_error(r), "code"));
+}
+
+static enum cloudflare_error classify(const struct http_response *r)
+{
+	json_int_t code = error_code(r);
+
+	if (r->status == 429)
+		return CLOUDFLARE_FINAL;
+	if (code == ERROR_NO_RECORD || code == ERROR_RECORD_EXISTS ||
+		code == ERROR_IDENTICAL_RECORD)
+		return CLOUDFLARE_CONFLICT;
+	return r->status / 100 == 4 ? CLOUDFLARE_REFUSED : CLOUDFLARE_UNAVAILABLE;
 }
 
 /* Appends one error, or one link of its `error_chain`. */
@@ -135,6 +162,8 @@ static bool call(struct cloudflare *cf, const char *action, const char *method, 
 		.body = body,
 		.bearer = cf->token,
 		.allow_plain = true,
+		.seconds = cf->is_failover ? FAILOVER_REQUEST_SECONDS : 0,
+		.body_mib = cf->is_failover ? ZONE_PAGE_MIB : 0,
 	};
 
 	for (unsigned retries = 0;; retries++) {
@@ -143,12 +172,13 @@ static bool call(struct cloudflare *cf, const char *action, const char *method, 
 
 		if (answered && check_response(cf, action, r))
 			return true;
+		cf->error = classify(r);
 		if (failure_is_final(f))
 			return false;
 		f->kind = FAILURE_DNS;
 		if (answered && r->status != 429 && r->status < 500)
 			return false;
-		if (retries == RETRIES || seconds > RETRY_AFTER_MAX ||
+		if (cf->is_failover || retries == RETRIES || seconds > RETRY_AFTER_MAX ||
 			!channel_has_time(cf->ch, seconds))
 			break;
 		if (!channel_sleep(cf->ch, seconds * 1000ULL))
@@ -159,41 +189,77 @@ static bool call(struct cloudflare *cf, const char *action, const char *method, 
 	return false;
 }
 
-/* Returns the results of every page. `path` must have a query string. */
-static json_t *list(struct cloudflare *cf, const char *action, const char *path)
+/* Returns the response with one page of results. `path` must end with '?' or '&'. */
+static json_t *get_page(
+	struct cloudflare *cf, const char *action, const char *path, int size, int page)
+{
+	AUTO_STRING paged = text_format("%sper_page=%d&page=%d", path, size, page);
+	AUTO_RESPONSE r = {0};
+
+	if (!call(cf, action, "GET", paged, NULL, &r))
+		return NULL;
+	if (json_is_array(json_object_get(r.json, "result")))
+		return json_incref(r.json);
+	cf->error = CLOUDFLARE_UNAVAILABLE;
+	fail(&cf->ch->failure, FAILURE_DNS, "cannot %s: Cloudflare's response has no list", action);
+	return NULL;
+}
+
+static json_int_t count_pages(const json_t *response)
+{
+	return json_integer_value(
+		json_object_get(json_object_get(response, "result_info"), "total_pages"));
+}
+
+/* Returns the results of every page. */
+static json_t *list(struct cloudflare *cf, const char *action, const char *path, int size)
 {
 	json_auto_t *all = must(json_array());
 
 	for (int page = 1; page <= PAGES_MAX; page++) {
-		AUTO_STRING paged = text_format("%s&per_page=%d&page=%d", path, PAGE_SIZE, page);
-		AUTO_RESPONSE r = {0};
-		const json_t *info;
+		json_auto_t *response = get_page(cf, action, path, size, page);
 
-		if (!call(cf, action, "GET", paged, NULL, &r))
+		if (!response)
 			return NULL;
-		json_array_extend(all, json_object_get(r.json, "result"));
-		info = json_object_get(r.json, "result_info");
-		if (page >= json_integer_value(json_object_get(info, "total_pages")))
+		json_array_extend(all, json_object_get(response, "result"));
+		if (page >= count_pages(response))
 			return json_incref(all);
 	}
+	cf->error = CLOUDFLARE_REFUSED;
 	fail(&cf->ch->failure, FAILURE_DNS,
 		"cannot %s: Cloudflare has more than %d pages of results", action, PAGES_MAX);
 	return NULL;
 }
 
+/* Returns a list that includes the zones with this name. DNS failover asks for a name without a zone
+ * every minute, so it uses one request for all names if the token's zones fit on one page. */
+static json_t *list_zones(struct cloudflare *cf, const char *name)
+{
+	AUTO_STRING action = text_format("look up the zone %s", name);
+	AUTO_STRING path = text_format("/zones?name=%s&", name);
+
+	if (cf->is_failover && !cf->first_zones)
+		cf->first_zones = get_page(cf, "list the zones", "/zones?", PAGE_SIZE, 1);
+	if (!cf->is_failover || count_pages(cf->first_zones) > 1)
+		return list(cf, action, path, PAGE_SIZE);
+	return json_incref(json_object_get(cf->first_zones, "result"));
+}
+
 /* Returns the zone that has exactly this name, or JSON null, borrowed. */
 static const json_t *zone_named(struct cloudflare *cf, const char *name)
 {
-	AUTO_STRING action = text_format("look up the zone %s", name);
-	AUTO_STRING path = text_format("/zones?name=%s", name);
 	json_t *best = json_object_get(cf->zones, name);
 	json_auto_t *zones = NULL;
 
 	if (best)
 		return best;
-	zones = list(cf, action, path);
-	if (!zones)
+	zones = list_zones(cf, name);
+	if (!zones) {
+		/* A valid token may always ask, and only sees fewer zones. */
+		if (cf->error == CLOUDFLARE_REFUSED)
+			cf->error = CLOUDFLARE_FINAL;
 		return NULL;
+	}
 	best = json_null();
 	for (size_t i = 0; i < json_array_size(zones); i++) {
 		json_t *zone = json_array_get(zones, i);
@@ -206,26 +272,55 @@ static const json_t *zone_named(struct cloudflare *cf, const char *name)
 	return json_object_get(cf->zones, name);
 }
 
-/* Returns the identifier of the closest active zone, or else of the closest zone, borrowed. */
-static const char *use_zone(struct cloudflare *cf, const char *name)
+/* Prefers the closest active zone to the closest zone. */
+const json_t *cloudflare_find_zone(struct cloudflare *cf, const char *name)
 {
-	const char *id = NULL;
+	const json_t *closest = NULL;
 
-	for (const char *rest = name, *dot; (dot = strchr(rest, '.')); rest = dot + 1) {
+	for (const char *rest = name + (name[0] == '*' ? 2 : 0), *dot; (dot = strchr(rest, '.'));
+		rest = dot + 1) {
 		const json_t *zone = zone_named(cf, rest);
 
 		if (!zone)
 			return NULL;
-		if (!id || member_is(zone, "status", "active"))
-			id = member(zone, "id");
 		if (member_is(zone, "status", "active"))
-			break;
+			return zone;
+		if (!closest && json_is_object(zone))
+			closest = zone;
 	}
-	if (id)
-		json_object_set_new(cf->used, id, json_true());
-	else
+	if (!closest) {
+		cf->error = CLOUDFLARE_REFUSED;
 		fail(&cf->ch->failure, FAILURE_DNS,
 			"the Cloudflare API token has access to no zone that contains %s", name);
+	}
+	return closest;
+}
+
+json_t *cloudflare_list_records(struct cloudflare *cf, const char *zone)
+{
+	AUTO_STRING path = text_format("/zones/%s/dns_records?", zone);
+
+	return list(cf, "list the zone's records", path, ZONE_PAGE_SIZE);
+}
+
+bool cloudflare_send_batch(
+	struct cloudflare *cf, const char *zone, const char *action, const json_t *batch)
+{
+	AUTO_STRING path = text_format("/zones/%s/dns_records/batch", zone);
+	AUTO_RESPONSE r = {0};
+
+	return call(cf, action, "POST", path, batch, &r);
+}
+
+/* --- challenge records --- */
+
+/* Returns the identifier of the zone, borrowed. */
+static const char *use_zone(struct cloudflare *cf, const char *name)
+{
+	const char *id = member(cloudflare_find_zone(cf, name), "id");
+
+	if (id)
+		json_object_set_new(cf->used, id, json_true());
 	return id;
 }
 
@@ -291,8 +386,8 @@ static bool delete_record(struct cloudflare *cf, const char *zone, const json_t 
 static bool clean_zone(struct cloudflare *cf, const char *zone, const char *owner)
 {
 	AUTO_STRING path = text_format(
-		"/zones/%s/dns_records?type=TXT&comment.startswith=" COMMENT_PREFIX, zone);
-	json_auto_t *records = list(cf, "list the TXT records", path);
+		"/zones/%s/dns_records?type=TXT&comment.startswith=" COMMENT_PREFIX "&", zone);
+	json_auto_t *records = list(cf, "list the TXT records", path, PAGE_SIZE);
 
 	for (size_t i = 0; i < json_array_size(records); i++) {
 		const json_t *record = json_array_get(records, i);

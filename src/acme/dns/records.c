@@ -28,7 +28,7 @@ struct records {
 struct records *records_new(struct channel *ch, struct http *http, const struct job *job)
 {
 	const char *program = job->dns.program;
-	struct cloudflare *cloudflare = program ? NULL : cloudflare_new(ch, http, &job->dns);
+	struct cloudflare *cloudflare = program ? NULL : cloudflare_new(ch, http, job);
 	struct records *r;
 
 	if (!program && !cloudflare)

@@ -7,6 +7,9 @@
 
 #define DNS(members) "{'challenge':'dns-01','dns':{" members "}}"
 #define CLOUDFLARE(members) DNS("'provider':'cloudflare','token':'t'," members)
+#define CHANGES(list)                                                                              \
+	"{'job':'change_records','dns':{'provider':'cloudflare','token':'t'},'changes':" list "}"
+#define CHANGE(members) CHANGES("[{'name':'a.test'," members "}]")
 
 /* Returns a valid order with the members of `changes`, which uses single quotes. */
 static json_t *order_with(const char *changes)
@@ -83,6 +86,14 @@ Test(acme_job, names_the_invalid_member)
 		{CLOUDFLARE("'api_url':'http://api.test/'"), "api_url"},
 		{CLOUDFLARE("'api_url':'http://127.0.0.1.api.test/'"), "api_url"},
 		{CLOUDFLARE("'api_url':'http://127.0.0.1@api.test/'"), "api_url"},
+		{"{'job':'read_records','dns':{'provider':'exec','program':'/h'}}",
+			"expected cloudflare"},
+		{CHANGES("null"), "changes: expected an array"},
+		{CHANGES("[{'name':'b.test','action':'delete','id':'1'}]"), "found \"b.test\""},
+		{CHANGE("'action':'put'"), "action: expected"},
+		{CHANGE("'action':'delete','id':'../1'"), "id: expected"},
+		{CHANGE("'action':'add','address':'b.test','ttl':60"), "address: expected"},
+		{CHANGE("'action':'add','address':'192.0.2.1'"), "ttl: expected"},
 	};
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {

@@ -228,6 +228,39 @@ Test(keeper, acme_job_gets_its_paths_and_urls_from_the_configuration)
 		job);
 }
 
+Test(keeper, records_job_needs_dns_failover)
+{
+	cr_expect_str_empty(run_helper(KEEPER_RUN_ACME, "{\"job\":\"read_records\"}"));
+	cr_expect_str_empty(run_helper(KEEPER_RUN_ACME, "{\"job\":\"change_records\"}"));
+}
+
+Test(keeper, records_job_gets_its_names_and_token_from_a_configuration_without_acme)
+{
+	json_auto_t *expected = json_pack("{ss s{} s[] s[ss] si s{ss ss ss}}", "job",
+		"change_records", "zones", "changes", "names", "a.test", "*.a.test", "timeout", 22,
+		"dns", "provider", "cloudflare", "token_file", in_dir("tls/token.key"), "api_url",
+		"http://127.0.0.1:1");
+	struct config_lease *first = config->lease;
+	json_auto_t *job = NULL;
+	const char *text;
+
+	cr_assert_eq(
+		system("echo 'cluster = { name = \"c\"; public_addresses = [\"192.0.2.1\"]; }; "
+		       "dns_failover = { names = [\"a.test\", \"*.a.test\"]; token_file = "
+		       "\"tls/token.key\"; "
+		       "api_url = \"http://127.0.0.1:1\"; };' >conf"),
+		0);
+	config->lease = config_lease_new(KEEPER_LEASE_FROM_FILE, span_str(""));
+	cr_assert_not_null(config->lease);
+	text = run_helper(KEEPER_RUN_ACME,
+		"{\"job\":\"change_records\",\"zones\":{},\"changes\":[],"
+		"\"names\":[\"b.test\"],\"timeout\":9,\"roots\":1,\"dns\":{\"token\":\"x\"}}");
+	config_lease_drop(config->lease);
+	config->lease = first;
+	job = json_loads(text, 0, NULL);
+	cr_expect(json_equal(job, expected), "%s", text);
+}
+
 Test(keeper, alert_names_no_file)
 {
 	cr_expect_str_not_empty(run_helper(KEEPER_RUN_ALERT, "{\"url\":\"http://127.0.0.1:1/\"}"));

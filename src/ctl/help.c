@@ -110,6 +110,9 @@ static const struct entry {
 	{MORE, "leave", "hand over the VIPs and leave the cluster", ""},
 	{MORE, "rejoin", "undo leave, from the next start on", ""},
 	{MORE, "forget NODE", "remove a member that is dead or has left", "lb-03"},
+	{MORE, "drain NODE", "take a node's addresses out of DNS", "lb-02"},
+	{MORE, "ready NODE", "let them return", "lb-02"},
+	{MORE, "set node NODE state STATE", "the same as `drain` or `ready`", "lb-02 state drain"},
 	{MORE, "show anycast", "show whether anycast addresses are announced", "--json"},
 	{MORE, "set anycast drain|ready", "withdraw or announce anycast addresses", "drain"},
 

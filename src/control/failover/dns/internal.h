@@ -25,6 +25,7 @@ struct dns_failover {
 	struct dnssync *sync; /* NULL: this node changes no records */
 	struct dns_pass pass;
 	json_t *zones;			     /* by name: the id of its zone */
+	struct mono zones_expire_at;
 	json_t *name_errors;		     /* by name: why it cannot be managed */
 	char error[DNS_FAILOVER_ERROR_SIZE]; /* of the last pass that failed */
 	bool is_failing;

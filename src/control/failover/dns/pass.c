@@ -8,6 +8,7 @@
 
 #include <errno.h>
 
+enum { ZONES_MS = 3600000 }; /* a name may have moved to another zone */
 enum { JOB_TIMEOUT_MS = 20000 + 1000 * CONFIG_DNS_FAILOVER_NAMES_MAX };
 
 static void start_job(struct dns_failover *f, const char *job, json_t *changes);
@@ -190,6 +191,10 @@ static void start_job(struct dns_failover *f, const char *job, json_t *changes)
 
 void dns_pass_start(struct dns_failover *f)
 {
+	if (mono_reached(mono_now(), f->zones_expire_at)) {
+		json_object_clear(f->zones);
+		f->zones_expire_at = mono_add_ms(mono_now(), ZONES_MS);
+	}
 	f->pass.lease = config_lease_use(f->deps.process->config->lease);
 	start_job(f, "read_records", NULL);
 }

@@ -1,8 +1,10 @@
 #include "net/local_addr.h"
 
+#include "net/sockopt.h"
 #include "net/udp.h"
 
 #include <ifaddrs.h>
+#include <netinet/in.h>
 #include <netpacket/packet.h>
 #include <string.h>
 #include <unistd.h>
@@ -67,26 +69,54 @@ bool addr_local_network(const struct addr *a, struct addr_prefix *ret)
 	return ret->bits > 0 && ret->bits < (a->family == AF_INET ? 32 : 128);
 }
 
-bool addr_source_for(const struct addr_prefix *to, struct addr *ret)
+/* Closes `fd`. */
+static bool find_source(int fd, struct addr host, struct addr *ret)
 {
-	struct sockaddr_storage own;
-	socklen_t size = sizeof(own);
-	struct addr host = to->addr;
+	struct sockaddr_storage to, own;
+	socklen_t size = sizeof(own), length;
 	bool found;
-	int fd;
 
-	/* The given address may be a VIP that this machine holds, so ask for a distant neighbour. */
-	if (to->bits < (host.family == AF_INET ? 32 : 128))
-		host.ip[to->bits / 8] ^= (uint8_t)(0x80 >> to->bits % 8);
-	host.port = 1;
-	fd = udp_connect(&host);
 	if (fd < 0)
 		return false;
-	found = getsockname(fd, (struct sockaddr *)&own, &size) == 0;
+	host.port = 1;
+	length = addr_to_sockaddr(&host, &to);
+	found = connect(fd, (struct sockaddr *)&to, length) == 0 &&
+		getsockname(fd, (struct sockaddr *)&own, &size) == 0;
 	close(fd);
 	if (found) {
 		*ret = addr_from_sockaddr((struct sockaddr *)&own);
 		ret->port = 0;
 	}
 	return found;
+}
+
+bool addr_source_for(const struct addr_prefix *to, struct addr *ret)
+{
+	struct addr host = to->addr;
+
+	/* The given address may be a VIP that this machine holds, so ask for a distant neighbour. */
+	if (to->bits < (host.family == AF_INET ? 32 : 128))
+		host.ip[to->bits / 8] ^= (uint8_t)(0x80 >> to->bits % 8);
+	return find_source(udp_open(host.family), host, ret);
+}
+
+bool addr_stable_ipv6(struct addr *ret)
+{
+	enum { PREFER_SRC_PUBLIC = 2 }; /* from linux/in6.h, which conflicts with netinet/in.h */
+	int fd = udp_open(AF_INET6);
+
+	if (fd >= 0)
+		sockopt_set(fd, IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, PREFER_SRC_PUBLIC);
+	return find_source(fd, (struct addr){.family = AF_INET6, .ip = {0x30}}, ret);
+}
+
+/* 192.0.0.0/24 is what DS-Lite and 464XLAT give a machine without IPv4. */
+bool addr_is_public(const struct addr *a)
+{
+	static const struct addr_prefix special = {{.family = AF_INET, .ip = {192}}, 24};
+
+	if (a->family == AF_INET6)
+		return a->ip[0] >> 5 == 1; /* 2000::/3 */
+	return a->ip[0] > 0 && a->ip[0] < 224 && !addr_is_private(a) &&
+	       !addr_in_prefix(a, &special);
 }

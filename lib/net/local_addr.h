@@ -20,4 +20,10 @@ bool addr_local_network(const struct addr *a, struct addr_prefix *ret);
  * of 0 means the default route. Sends nothing. Returns false if there is no route. */
 bool addr_source_for(const struct addr_prefix *to, struct addr *ret);
 
+/* Finds the source address of the IPv6 route to the Internet, but never a temporary one (RFC 8981). */
+bool addr_stable_ipv6(struct addr *ret);
+
+/* Tests whether a machine can have this address on the Internet. Documentation ranges count as public. */
+bool addr_is_public(const struct addr *a);
+
 #endif

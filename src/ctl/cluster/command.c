@@ -4,6 +4,7 @@
 #include "ctl/cluster/admin_keys.h"
 #include "ctl/cluster/files.h"
 #include "ctl/cluster/own_file.h"
+#include "ctl/cluster/places.h"
 #include "ctl/cluster/probe.h"
 #include "ctl/cluster/sharing.h"
 #include "net/local_addr.h"
@@ -29,7 +30,9 @@ static const char usage[] =
 	"init writes cluster.conf and new keys to DIR, and prints a join token for each role.\n"
 	"With --shared, it also makes this machine's configuration the first revision of NAME,\n"
 	"and prints one token, which has that name and the admin key.\n"
-	"join writes the same on another machine; - reads the token from standard input.\n"
+	"With --shared and no --vip, the machines may be in different places: init and join\n"
+	"then write the slow profile, and this machine's public addresses if it has any.\n"
+	"join writes the files on another machine; - reads the token from standard input.\n"
 	"It first tries the token on the cluster, unless --no-check is given.\n"
 	"token prints the tokens again. A token is a secret. With --admin, its node can also\n"
 	"run apply. With --shared, its node uses that shared configuration.\n"
@@ -41,6 +44,8 @@ static const char usage[] =
 	"  --vip ADDRESS/BITS  a virtual IP; token uses it in place of this node's\n"
 	"  --address IP  where other nodes reach this machine (default: cluster.advertise,\n"
 	"                or from the routing table)\n"
+	"  --public-address IP  where visitors reach this machine, as behind a provider's NAT;\n"
+	"                repeatable (default: its own addresses, if its IPv4 address is public)\n"
 	"  --dir DIR     for the cluster's settings and keys (default: " PATHS_CLUSTER_DIR ")\n"
 	"  -f FILE       this machine's configuration file (default: DIR.conf)\n"
 	"\n"
@@ -61,7 +66,7 @@ struct request {
 	const char *dir, *address, *file;
 	const struct role *role; /* NULL: not given */
 	bool skips_check, is_admin;
-	struct token options; /* has the VIPs and the name */
+	struct token options; /* has the VIPs, the name and the public addresses */
 };
 
 static int refuse(int status, const char *message)
@@ -78,6 +83,8 @@ static struct token for_role(const struct token *all, const struct role *role)
 		t.fields[TOKEN_VIPS][0] = '\0';
 	if (!role->has_tls_keys)
 		t.fields[TOKEN_TLS_KEYS][0] = '\0';
+	if (role != &roles[BOTH] || t.fields[TOKEN_VIPS][0])
+		t.fields[TOKEN_LAYOUT][0] = '\0';
 	return t;
 }
 
@@ -169,18 +176,23 @@ static bool check_vips(const struct request *q)
 	return true;
 }
 
+/* Tests whether visitors reach the nodes of the role `both`, at a VIP or at their own addresses. */
+static bool has_front(const struct token *t)
+{
+	return t->fields[TOKEN_VIPS][0] || t->fields[TOKEN_LAYOUT][0];
+}
+
 /* Returns whether the token has the VIPs and keys that the role needs. */
 static bool can_offer(const struct token *all, const struct role *r)
 {
 	return !r->has_tls_keys ||
-	       (all->fields[TOKEN_TLS_KEYS][0] && (!r->has_vips || all->fields[TOKEN_VIPS][0]));
+	       (all->fields[TOKEN_TLS_KEYS][0] && (!r->has_vips || has_front(all)));
 }
 
 static const struct role *role_of(const struct token *own)
 {
-	return !own->fields[TOKEN_TLS_KEYS][0]
-		       ? &roles[BALANCER]
-		       : &roles[own->fields[TOKEN_VIPS][0] ? BOTH : BACKEND];
+	return !own->fields[TOKEN_TLS_KEYS][0] ? &roles[BALANCER]
+					       : &roles[has_front(own) ? BOTH : BACKEND];
 }
 
 static void print_join(const struct token *all, const struct role *r)
@@ -199,9 +211,14 @@ static void print_tokens(const struct token *all)
 	for (const struct role *r = roles; r < roles + ROLES; r++) {
 		if (!can_offer(all, r))
 			continue;
-		printf("\n%s%s:\n", r->label,
-			r->has_vips && !all->fields[TOKEN_VIPS][0] ? " (without VIPs; see --vip)"
-								   : "");
+		if (r == &roles[BOTH] && !all->fields[TOKEN_VIPS][0])
+			puts("\nA node like this one, which terminates TLS and may be in another "
+			     "place:");
+		else
+			printf("\n%s%s:\n", r->label,
+				r->has_vips && !all->fields[TOKEN_VIPS][0]
+					? " (without VIPs; see --vip)"
+					: "");
 		print_join(all, r);
 	}
 	if (!all->fields[TOKEN_TLS_KEYS][0])
@@ -263,12 +280,26 @@ static void generate_keys(struct token *all)
 	sodium_memzero(&key, sizeof(key));
 }
 
+static bool wants_places(const struct request *q)
+{
+	return q->options.fields[TOKEN_SHARED][0] && !q->options.fields[TOKEN_VIPS][0] &&
+	       (!q->role || q->role == &roles[BOTH]);
+}
+
+static bool begin_places(const struct request *q, struct token *all)
+{
+	snprintf(all->fields[TOKEN_LAYOUT], TOKEN_FIELD_SIZE, TOKEN_PLACES);
+	snprintf(all->fields[TOKEN_PROFILE], TOKEN_FIELD_SIZE, "slow");
+	places_find_public(all);
+	return (!q->address && places_use_public(all)) || add_own_address(q, all);
+}
+
 static int run_init_shared(const struct request *q)
 {
 	struct token all = q->options;
 	const struct role *role;
 
-	if (!check_vips(q) || !add_own_address(q, &all))
+	if (!check_vips(q) || !(wants_places(q) ? begin_places(q, &all) : add_own_address(q, &all)))
 		return EXIT_FAILURE;
 	generate_keys(&all);
 	role = q->role ? q->role : role_of(&all);
@@ -340,11 +371,11 @@ static int offer_token(const struct request *q, struct token *all, const struct 
 
 static int run_token(const struct request *q)
 {
-	char advertise[CLUSTER_SETTING_SIZE];
 	struct token all = {0};
+	const char *advertise = all.fields[TOKEN_ADVERTISE];
 	const struct role *own;
 
-	if (!check_vips(q) || !cluster_files_read(q->dir, &all, advertise))
+	if (!check_vips(q) || !cluster_files_read(q->dir, &all))
 		return EXIT_FAILURE;
 	own = role_of(&all);
 	if (q->options.fields[TOKEN_VIPS][0])
@@ -352,6 +383,8 @@ static int run_token(const struct request *q)
 	if (advertise[0] && !q->address ? !add_advertised_address(advertise, &all)
 					: !add_own_address(q, &all))
 		return EXIT_FAILURE;
+	if (all.fields[TOKEN_LAYOUT][0])
+		places_read_hosts(q->file, &all);
 	if (q->is_admin || q->options.fields[TOKEN_SHARED][0])
 		return offer_token(q, &all, own);
 	print_tokens(&all);
@@ -368,6 +401,8 @@ static int join_shared(const struct request *q, const struct token *t, const cha
 					      : "");
 	if (!own_file_use_shared(q->file, q->dir, t->fields[TOKEN_SHARED]))
 		return EXIT_FAILURE;
+	if (t->fields[TOKEN_LAYOUT][0])
+		places_print_join(t, q->dir, q->file);
 	printf("\n%s%sNext, restart aegislb on this machine: systemctl restart aegislb\n", finding,
 		finding[0] ? "\n" : "");
 	return EXIT_SUCCESS;
@@ -392,13 +427,24 @@ static int run_join(const struct request *q, const char *text)
 	textfile_release(&input);
 	if (error)
 		return refuse(EXIT_FAILURE, error);
+	if (q->options.fields[TOKEN_PUBLIC][0] && !t.fields[TOKEN_LAYOUT][0])
+		return refuse(EXIT_FAILURE,
+			"--public-address needs a token of the role both, from a cluster that has "
+			"public addresses instead of a VIP, so nothing was written");
 	if (!q->skips_check && !cluster_probe(&t, finding))
 		return refuse(EXIT_FAILURE, finding);
+	if (t.fields[TOKEN_LAYOUT][0]) {
+		memcpy(t.fields[TOKEN_PUBLIC], q->options.fields[TOKEN_PUBLIC], TOKEN_FIELD_SIZE);
+		places_find_public(&t);
+		places_use_public(&t);
+	}
 	if (t.fields[TOKEN_SHARED][0])
 		return join_shared(q, &t, finding);
 	if (!install(q->dir, &t))
 		return EXIT_FAILURE;
 	cluster_files_touch(q->dir);
+	if (t.fields[TOKEN_LAYOUT][0])
+		places_print_join(&t, q->dir, q->file);
 	if (finding[0])
 		printf("\n%s\n", finding);
 	return EXIT_SUCCESS;
@@ -423,6 +469,8 @@ static const char *read_option(struct request *q, int option)
 		q->address = optarg;
 		return token_is_address(TOKEN_PEERS, optarg) ? NULL
 							     : "--address expects an IP address";
+	case 'p':
+		return places_add_public(&q->options, optarg);
 	case 's':
 		if (!revision_is_name(optarg))
 			return "--shared expects a name such as web: up to 32 letters, digits, "
@@ -453,6 +501,7 @@ int cluster_command(char *const *words, int n)
 		{"role", required_argument, NULL, 'r'}, {"address", required_argument, NULL, 'a'},
 		{"dir", required_argument, NULL, 'd'}, {"no-check", no_argument, NULL, 'n'},
 		{"shared", required_argument, NULL, 's'}, {"admin", no_argument, NULL, 'A'},
+		{"public-address", required_argument, NULL, 'p'},
 		{"file", required_argument, NULL, 'f'}, {"help", no_argument, NULL, 'h'}, {0}};
 	struct request q = {.dir = PATHS_CLUSTER_DIR};
 	const char *verb, *error;
@@ -472,6 +521,13 @@ int cluster_command(char *const *words, int n)
 	verb = optind < n ? words[optind] : "";
 	has_token_options = q.role || q.address || q.is_admin || q.options.fields[TOKEN_VIPS][0] ||
 			    q.options.fields[TOKEN_SHARED][0];
+	if (q.options.fields[TOKEN_PUBLIC][0] && q.options.fields[TOKEN_VIPS][0])
+		return refuse(EX_USAGE, "--public-address is for machines that share no VIP; leave "
+					"out either it or --vip");
+	if (q.options.fields[TOKEN_PUBLIC][0] && strcmp(verb, "join") != 0 &&
+		(strcmp(verb, "init") != 0 || !wants_places(&q)))
+		return refuse(EX_USAGE, "--public-address is only for join, and for init with "
+					"--shared and the role both");
 	if (!q.file)
 		q.file = own_file_default(q.dir, file);
 	if (strcmp(verb, "init") == 0 && optind + 1 == n && !q.is_admin)

@@ -67,7 +67,7 @@ static char *read_back(struct arena *a, FILE *f)
 }
 
 /* Returns the standard output, or NULL. Warnings are shown only together with an error. */
-static char *run(struct arena *a, const char *option, const char *file)
+static char *run(struct arena *a, const char *option, const char *file, bool is_quiet)
 {
 	FILE *out = checker_file(), *messages = checker_file();
 	int status = out && messages
@@ -75,10 +75,10 @@ static char *run(struct arena *a, const char *option, const char *file)
 			     : -1;
 	char *text = out && status == 0 ? read_back(a, out) : NULL;
 
-	if (status < 0)
+	if (status < 0 && !is_quiet)
 		fputs("aegisctl: cannot run aegislb, which must be installed with aegisctl\n",
 			stderr);
-	else if (messages && status != 0)
+	else if (messages && status != 0 && !is_quiet)
 		fputs(read_back(a, messages), stderr);
 	if (out)
 		fclose(out);
@@ -193,13 +193,15 @@ static int compare_paths(const void *a, const void *b)
 		((const struct effective_setting *)b)->path);
 }
 
-bool effective_load(struct arena *a, const char *file, struct effective *ret)
+static bool load(struct arena *a, const char *file, bool is_quiet, struct effective *ret)
 {
 	const char *slash = strrchr(file, '/'), *line;
 	struct parser p = {.arena = a,
 		.dir = arena_printf(a, "%.*s", slash ? (int)(slash + 1 - file) : 0, file),
 		.levels = {{"", "", 0}}};
-	char *rest = run(a, "-c", file) ? run(a, "--print-config", file) : NULL;
+	char *rest = is_quiet || run(a, "-c", file, false)
+			     ? run(a, "--print-config", file, is_quiet)
+			     : NULL;
 	bool ok;
 
 	if (!rest)
@@ -213,10 +215,20 @@ bool effective_load(struct arena *a, const char *file, struct effective *ret)
 	if (ok)
 		qsort(memcpy(ret->all, p.settings.buf, p.settings.len), ret->n, sizeof(*ret->all),
 			compare_paths);
-	else
+	else if (!is_quiet)
 		fputs("aegisctl: cannot read the output of aegislb --print-config\n", stderr);
 	textbuf_release(&p.settings);
 	return ok;
+}
+
+bool effective_load(struct arena *a, const char *file, struct effective *ret)
+{
+	return load(a, file, false, ret);
+}
+
+bool effective_try(struct arena *a, const char *file, struct effective *ret)
+{
+	return load(a, file, true, ret);
 }
 
 /* --- questions --- */

@@ -24,6 +24,9 @@ void effective_use_environment(const char *dir);
 /* Has the daemon check and load `file`, and keeps the result in the arena. */
 bool effective_load(struct arena *a, const char *file, struct effective *ret);
 
+/* Does the same, but prints nothing about a file that does not load. */
+bool effective_try(struct arena *a, const char *file, struct effective *ret);
+
 /* Returns the value with this path, or NULL. */
 const char *effective_find(const struct effective *e, const char *path);
 

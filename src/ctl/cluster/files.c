@@ -2,6 +2,7 @@
 
 #include "base/textfile.h"
 #include "ctl/cluster/admin_keys.h"
+#include "ctl/conf_tokens.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +14,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { KEY_FILE, TLS_KEY_FILE, CONF_FILE, ADMIN_FILE, FILES, CONF_SIZE = 8 * TOKEN_FIELD_SIZE };
+enum { KEY_FILE, TLS_KEY_FILE, CONF_FILE, ADMIN_FILE, FILES, CONF_SIZE = 10 * TOKEN_FIELD_SIZE };
+enum { SETTING_SIZE = 64 };
+
+/* Nothing else shows that a node without public addresses belongs to such a cluster. */
+#define PLACES_COMMENT                                                                             \
+	"# The machines are in different places. \"aegisctl cluster token\" reads this line.\n"
 
 static const char *const names[FILES] = {"cluster.key", "tls.key", "cluster.conf", ADMIN_KEY_FILE};
 
@@ -49,10 +55,16 @@ static const char *conf_text(
 {
 	char setting[ADMIN_LIST_TEXT_SIZE];
 	char *out = stpcpy(buf, "# Written by aegisctl. You can edit this file; see "
-				"aegislb.conf(5).\ncluster = {\n");
+				"aegislb.conf(5).\n");
+	bool has_places = t->fields[TOKEN_LAYOUT][0];
 
+	out += sprintf(out, "%scluster = {\n", has_places ? PLACES_COMMENT : "");
 	out = put_list(out, "peers", t->fields[TOKEN_PEERS]);
 	out = put_list(out, "vips", t->fields[TOKEN_VIPS]);
+	if (has_places)
+		out = put_list(out, "public_addresses", t->fields[TOKEN_PUBLIC]);
+	if (has_places && t->fields[TOKEN_ADVERTISE][0])
+		out += sprintf(out, "    advertise = \"%s\";\n", t->fields[TOKEN_ADVERTISE]);
 	if (t->fields[TOKEN_PROFILE][0])
 		out += sprintf(out, "    profile  = \"%s\";\n", t->fields[TOKEN_PROFILE]);
 	out += sprintf(out, "    keys     = \"cluster.key\";\n%s",
@@ -90,7 +102,7 @@ static void scan_list(const char *conf, const char *key, struct token *t, enum t
 }
 
 /* Finds a string setting, which a user added, outside comments. */
-static void scan_setting(const char *p, const char *key, char ret[CLUSTER_SETTING_SIZE])
+static void scan_setting(const char *p, const char *key, char ret[SETTING_SIZE])
 {
 	size_t n = strlen(key);
 
@@ -103,12 +115,28 @@ static void scan_setting(const char *p, const char *key, char ret[CLUSTER_SETTIN
 			p = strncmp(p, "/*", 2) == 0 ? strstr(p, "*/") : p + 1;
 }
 
+static void scan_places(const char *conf, struct token *t)
+{
+	struct conf_tokens tokens = {.rest = span_str(conf)};
+	char word[SETTING_SIZE];
+	struct conf_token c;
+
+	while (conf_next_token(&tokens, &c)) {
+		snprintf(word, sizeof(word), "%.*s", (int)c.text.n, (const char *)c.text.p);
+		if (c.kind == CONF_STRING && conf_is_one_of(c.key, " public_addresses ") &&
+			token_is_address(TOKEN_PEERS, word))
+			cluster_files_add_address(t, TOKEN_PUBLIC, word);
+	}
+	if (!t->fields[TOKEN_VIPS][0] && t->fields[TOKEN_TLS_KEYS][0] &&
+		(t->fields[TOKEN_PUBLIC][0] || strstr(conf, PLACES_COMMENT)))
+		memcpy(t->fields[TOKEN_LAYOUT], TOKEN_PLACES, sizeof(TOKEN_PLACES));
+}
+
 /* --- reading --- */
 
-bool cluster_files_read(
-	const char *dir, struct token *ret, char ret_advertise[CLUSTER_SETTING_SIZE])
+bool cluster_files_read(const char *dir, struct token *ret)
 {
-	char path[PATH_MAX], expected[CONF_SIZE], profile[CLUSTER_SETTING_SIZE];
+	char path[PATH_MAX], expected[CONF_SIZE], profile[SETTING_SIZE];
 	struct admin_list admins;
 	struct textfile f;
 
@@ -132,7 +160,8 @@ bool cluster_files_read(
 	}
 	scan_list(f.text, "\n    peers ", ret, TOKEN_PEERS);
 	scan_list(f.text, "\n    vips ", ret, TOKEN_VIPS);
-	scan_setting(f.text, "advertise", ret_advertise);
+	scan_setting(f.text, "advertise", ret->fields[TOKEN_ADVERTISE]);
+	scan_places(f.text, ret);
 	scan_setting(f.text, "profile", profile);
 	sscanf(profile, "%15[a-z]", ret->fields[TOKEN_PROFILE]);
 	admin_list_take(ret, &admins); /* only those of cluster.conf count */
@@ -140,8 +169,9 @@ bool cluster_files_read(
 	if (strcmp(f.text, conf_text(ret, &admins, expected)) != 0)
 		fprintf(stderr,
 			"aegisctl: %s was edited, and a token has only addresses, keys and the "
-			"profile. Repeat other edits on the new node, except bind and advertise.\n",
-			path);
+			"profile. Repeat other edits on the new node, except %sbind and "
+			"advertise.\n",
+			path, ret->fields[TOKEN_PUBLIC][0] ? "public_addresses, " : "");
 	textfile_release(&f);
 	return admin_list_put(ret, &admins) ||
 	       cluster_files_fail("read", path_of(dir, KEY_FILE, path), EFBIG);

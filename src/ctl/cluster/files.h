@@ -35,17 +35,13 @@ bool cluster_files_replace(const char *path, const char *text, const struct stat
 /* Updates the time of cluster.conf, which lets a node that has left join again at its next start. */
 void cluster_files_touch(const char *dir);
 
-enum { CLUSTER_SETTING_SIZE = 64 };
-
-/* Reads the files back, with cluster.advertise or "". Prints a note if cluster.conf has settings that a
- * token cannot carry. */
-bool cluster_files_read(
-	const char *dir, struct token *ret, char ret_advertise[CLUSTER_SETTING_SIZE]);
+/* Reads the files back. Prints a note if cluster.conf has settings that `join` does not write. */
+bool cluster_files_read(const char *dir, struct token *ret);
 
 /* Puts admin.key into the token. Fails if the cluster does not trust that key. */
 bool cluster_files_read_admin_key(const char *dir, struct token *t);
 
-/* Appends an address to TOKEN_PEERS or TOKEN_VIPS, unless it is there. */
+/* Appends an address or a host name to a list, unless it is there. */
 void cluster_files_add_address(struct token *t, enum token_field field, const char *address);
 
 #endif

@@ -1,11 +1,14 @@
 #include "ctl/cluster/local_sites.h"
 
 #include "base/span.h"
-#include "net/addr.h"
+#include "ctl/cluster/files.h"
+#include "net/local_addr.h"
 #include "url/url.h"
 
 #include <stdio.h>
 #include <strings.h>
+
+enum { HOSTS_BYTES = 600 }; /* keeps a token short enough to paste */
 
 /* Returns a key's value, or the first of its list. The group is the list entry at `depth` in the path of
  * `s`: in "listeners[0].routes[1].backend", 1 is the listener and 2 the route. */
@@ -106,4 +109,84 @@ void local_sites_print(const struct effective *e)
 		       "a broken\n"
 		       "    one sooner.\n",
 			node ? node : "NODE");
+}
+
+void local_sites_print_private(const struct effective *e, const struct token *t)
+{
+	const char *node = effective_find(e, "node");
+	size_t n = 0;
+
+	local_sites_print_hosts(
+		"The other machine gets the same sites, and responds for these hosts:", t);
+	printf("It forwards no request here until you add nodes = [\"%s\"]; to a site with\n"
+	       "\"aegisctl edit\". Until then, 127.0.0.1 and containers mean its own.\n",
+		node ? node : "NODE");
+	for (const struct effective_setting *s = e->all; s < e->all + e->n; s++) {
+		const struct effective_setting *use = is_local(s->value) ? NULL : find_use(e, s);
+		const char *host;
+
+		if (!use || route_value(e, use, "nodes"))
+			continue;
+		host = route_value(e, use, "host");
+		if (n++ == 0)
+			puts("But it connects to these servers itself, so their sites become "
+			     "public if it can reach\n"
+			     "them, as over a VPN. To prevent that, give a site `allow` before the "
+			     "other machine joins:");
+		printf("  - %s (%s)\n", host ? host : "*", s->value);
+	}
+}
+
+/* Tests whether the listener that has `s` binds more than private addresses. */
+static bool has_visitors(const struct effective *e, const struct effective_setting *s)
+{
+	size_t n = strcspn(s->path, "]") + 1;
+	struct addr a;
+
+	for (const struct effective_setting *b = e->all; b < e->all + e->n; b++)
+		if (strncmp(b->path, s->path, n) == 0 && text_starts(b->path + n, ".bind") &&
+			!is_local(b->value) &&
+			(!addr_parse(b->value, true, &a) || addr_is_any(&a) || addr_is_public(&a)))
+			return true;
+	return false;
+}
+
+/* Returns a host that the setting gives a route, "*" for the backend of a route for any host, or NULL. */
+static const char *host_of(const struct effective *e, const struct effective_setting *s)
+{
+	if (!text_starts(s->path, "listeners[") || !strstr(s->path, ".routes["))
+		return NULL;
+	if (strstr(s->path, "].host") || strstr(s->path, "].sni"))
+		return s->value;
+	return text_eq(s->key, "backend") && !route_value(e, s, "host") && !route_value(e, s, "sni")
+		       ? "*"
+		       : NULL;
+}
+
+void local_sites_put_hosts(const struct effective *e, struct token *t)
+{
+	bool has_more = false;
+
+	for (const struct effective_setting *s = e->all; s < e->all + e->n && !has_more; s++) {
+		const char *host = host_of(e, s);
+
+		if (!host || !host[0] || host[strspn(host, TOKEN_HOST_CHARACTERS)] ||
+			!has_visitors(e, s))
+			continue;
+		has_more = strlen(t->fields[TOKEN_HOSTS]) > HOSTS_BYTES;
+		cluster_files_add_address(t, TOKEN_HOSTS, has_more ? "..." : host);
+	}
+}
+
+void local_sites_print_hosts(const char *title, const struct token *t)
+{
+	const char *p = t->fields[TOKEN_HOSTS];
+	char host[256];
+
+	if (p[0])
+		puts(title);
+	for (int n; sscanf(p, "%255s%n", host, &n) == 1; p += n)
+		printf("  - %s\n", strcmp(host, "...") == 0
+					   ? "and more; \"aegisctl show routes\" lists them all"
+					   : host);
 }

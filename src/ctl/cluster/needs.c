@@ -143,5 +143,4 @@ void needs_print(const struct effective *e, struct span shared)
 		"These settings name this machine's own address, so neither a VIP nor the other\n"
 		"machine serves them. After the restart, change them with \"aegisctl edit\":",
 		&binds);
-	local_sites_print(e);
 }

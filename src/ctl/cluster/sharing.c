@@ -8,8 +8,10 @@
 #include "ctl/cluster/admin_keys.h"
 #include "ctl/cluster/files.h"
 #include "ctl/cluster/first_revision.h"
+#include "ctl/cluster/local_sites.h"
 #include "ctl/cluster/needs.h"
 #include "ctl/cluster/own_file.h"
+#include "ctl/cluster/places.h"
 #include "ctl/cluster/split.h"
 #include "ctl/shared/draft.h"
 #include "ctl/shared/unapplied.h"
@@ -250,8 +252,9 @@ static bool read_pending(const struct sharing *s, struct token *ret)
  * names another machine. */
 static bool reuse_keys(struct sharing *s, struct token *all)
 {
+	static const enum token_field settings[] = {
+		TOKEN_VIPS, TOKEN_PEERS, TOKEN_LAYOUT, TOKEN_PUBLIC};
 	struct token *earlier = arena_alloc(s->arena, sizeof(*earlier));
-	char advertise[CLUSTER_SETTING_SIZE];
 	struct addr peer;
 
 	if (read_pending(s, earlier)) {
@@ -261,8 +264,10 @@ static bool reuse_keys(struct sharing *s, struct token *all)
 	if (!exists(in_dir(s, "cluster.conf")))
 		return true;
 	*earlier = (struct token){0};
-	if (!exists(in_dir(s, ADMIN_KEY_FILE)) || !cluster_files_read(s->dir, earlier, advertise) ||
-		!addr_parse_ip(earlier->fields[TOKEN_PEERS], &peer) || !addr_is_local(&peer)) {
+	if (!exists(in_dir(s, ADMIN_KEY_FILE)) || !cluster_files_read(s->dir, earlier) ||
+		!addr_parse_ip(earlier->fields[TOKEN_PEERS], &peer) ||
+		!(addr_is_local(&peer) ||
+			text_eq(earlier->fields[TOKEN_PEERS], earlier->fields[TOKEN_ADVERTISE]))) {
 		fprintf(stderr,
 			"aegisctl: %s has the files of another cluster. To make a new one, move "
 			"cluster.conf and the "
@@ -272,11 +277,11 @@ static bool reuse_keys(struct sharing *s, struct token *all)
 	}
 	if (!cluster_files_read_admin_key(s->dir, earlier))
 		return false;
+	for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++)
+		s->replaces_conf |=
+			strcmp(earlier->fields[settings[i]], all->fields[settings[i]]) != 0;
 	/* A forgotten --vip must not drop the earlier VIPs. */
-	s->replaces_conf =
-		(all->fields[TOKEN_VIPS][0] || !earlier->fields[TOKEN_VIPS][0]) &&
-		(strcmp(earlier->fields[TOKEN_VIPS], all->fields[TOKEN_VIPS]) != 0 ||
-			strcmp(earlier->fields[TOKEN_PEERS], all->fields[TOKEN_PEERS]) != 0);
+	s->replaces_conf &= all->fields[TOKEN_VIPS][0] || !earlier->fields[TOKEN_VIPS][0];
 	take_keys(all, earlier);
 	return true;
 }
@@ -389,6 +394,20 @@ static bool replace_file(struct sharing *s)
 	return ok;
 }
 
+static void report_sites(const struct sharing *s, struct token *all)
+{
+	bool has_places = all->fields[TOKEN_LAYOUT][0];
+
+	if (has_places) {
+		local_sites_put_hosts(&s->after, all);
+		places_print_init(all, s->dir);
+	}
+	if (has_places && !all->fields[TOKEN_PUBLIC][0])
+		local_sites_print_private(&s->after, all);
+	else
+		local_sites_print(&s->after);
+}
+
 static void report(const struct sharing *s)
 {
 	printf("This machine's configuration is now revision 1 of \"%s\". Change it with "
@@ -467,6 +486,7 @@ bool sharing_begin(const char *file, const char *dir, bool keeps_tls_keys, struc
 	if (ok) {
 		unlink(in_dir(&s, PENDING_FILE));
 		report(&s);
+		report_sites(&s, all);
 	} else {
 		undo(&s);
 		fputs("Nothing changed.\n", stderr);

@@ -7,7 +7,7 @@
 
 /* Writes the cluster's files to `dir`, stores the revision, replaces `file`, and prints what it did.
  * `all` has every field of the new cluster. If an earlier `init` has left keys in `dir`, they replace
- * those of `all`. After an error, it prints why and has changed nothing. */
+ * those of `all`. It adds TOKEN_HOSTS. After an error, it prints why and has changed nothing. */
 bool sharing_begin(const char *file, const char *dir, bool keeps_tls_keys, struct token *all);
 
 #endif

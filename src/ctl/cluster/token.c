@@ -10,9 +10,7 @@
 #include <stdlib.h>
 
 #define NAME "aegislb"
-#define PREFIX_1 NAME "1-"
-#define PREFIX_2 NAME "2-"
-#define PREFIX_LENGTH (sizeof(PREFIX_1) - 1)
+#define PREFIX_LENGTH (sizeof(NAME "1-") - 1)
 #define BLANKS " \t\r\n"
 #define VARIANT sodium_base64_VARIANT_URLSAFE_NO_PADDING
 
@@ -42,18 +40,32 @@ static struct span check_of(
 	return span_of(hash, CHECK_BYTES);
 }
 
+/* Returns the format that the start of the text names, or 0. */
+static int format_of(const char *text)
+{
+	const char *p = text_starts(text, NAME) ? text + strlen(NAME) : "";
+
+	return p[0] >= '1' && p[0] <= '3' && p[1] == '-' ? p[0] - '0' : 0;
+}
+
+static int count_fields(int format)
+{
+	return format == 1 ? TOKEN_SHARED : format == 2 ? TOKEN_LAYOUT : TOKEN_FIELDS;
+}
+
 const char *token_encode(const struct token *t, char buf[TOKEN_TEXT_SIZE])
 {
 	uint8_t bytes[BYTES_MAX], hash[crypto_generichash_BYTES_MIN];
 	struct wire_writer w = wire_write(bytes, sizeof(bytes));
+	int format = t->fields[TOKEN_LAYOUT][0] ? 3 : 2;
 
-	for (int i = 0; i < TOKEN_FIELDS; i++) {
+	for (int i = 0; i < count_fields(format); i++) {
 		wire_put_u16(&w, (uint16_t)strlen(t->fields[i]));
 		wire_put_bytes(&w, span_str(t->fields[i]));
 	}
 	wire_put_bytes(&w, check_of(bytes, wire_written(&w), hash));
-	sodium_bin2base64(stpcpy(buf, PREFIX_2), TOKEN_TEXT_SIZE - PREFIX_LENGTH, bytes,
-		wire_written(&w), VARIANT);
+	sodium_bin2base64(buf + sprintf(buf, NAME "%d-", format), TOKEN_TEXT_SIZE - PREFIX_LENGTH,
+		bytes, wire_written(&w), VARIANT);
 	return buf;
 }
 
@@ -74,6 +86,8 @@ static bool is_valid_field(enum token_field field, const char *text)
 
 	if (field == TOKEN_PROFILE)
 		return strlen(text) < 16 && !text[strspn(text, "abcdefghijklmnopqrstuvwxyz")];
+	if (field == TOKEN_HOSTS)
+		return !text[strspn(text, TOKEN_HOST_CHARACTERS " ")];
 	if (!text[0])
 		return field != TOKEN_PEERS && field != TOKEN_KEYS;
 	if (field == TOKEN_SHARED)
@@ -100,17 +114,17 @@ const char *token_decode(const char *text, struct token *ret)
 		"the token is mistyped, or needs a newer aegislb on this machine";
 	uint8_t bytes[BYTES_MAX], hash[crypto_generichash_BYTES_MIN];
 	struct wire_reader r;
-	bool is_format_2;
+	int format;
 	size_t n;
 
 	text += strspn(text, BLANKS);
-	is_format_2 = text_starts(text, PREFIX_2);
-	if (!is_format_2 && !text_starts(text, PREFIX_1))
+	format = format_of(text);
+	if (format == 0)
 		return strncmp(text, NAME, strlen(NAME)) == 0 &&
 				       strspn(text + strlen(NAME), "23456789") > 0
 			       ? newer
-			       : "this is not a whole token, which starts with " PREFIX_1
-				 " or " PREFIX_2;
+			       : "this is not a whole token, which starts with " NAME "1-, " NAME
+				 "2- or " NAME "3-";
 	text += PREFIX_LENGTH;
 	if (sodium_base642bin(bytes, sizeof(bytes), text, strlen(text), BLANKS, &n, NULL, VARIANT) <
 			0 ||
@@ -120,16 +134,18 @@ const char *token_decode(const char *text, struct token *ret)
 	if (!span_eq(check_of(bytes, n, hash), span_of(bytes + n, CHECK_BYTES)))
 		return damaged;
 	r = wire_read(span_of(bytes, n));
-	for (int i = 0; i < TOKEN_FIELDS; i++) {
-		bool is_absent = !is_format_2 &&
-				 (i > TOKEN_PROFILE || (i == TOKEN_PROFILE && wire_left(&r) == 0));
+	for (int i = 0; i < TOKEN_ALL_FIELDS; i++) {
+		bool is_absent = i >= count_fields(format) ||
+				 (format == 1 && i == TOKEN_PROFILE && wire_left(&r) == 0);
 		struct span field = wire_bytes(&r, is_absent ? 0 : wire_u16(&r));
 
 		if (r.failed || field.n >= TOKEN_FIELD_SIZE)
 			return newer; /* the checksum is right, but the layout is unknown */
 		snprintf(ret->fields[i], TOKEN_FIELD_SIZE, "%.*s", (int)field.n,
 			(const char *)field.p);
-		if (!is_valid_field(i, ret->fields[i]))
+		if (i == TOKEN_LAYOUT && format == 3 && strcmp(ret->fields[i], TOKEN_PLACES) != 0)
+			return newer;
+		if (i != TOKEN_LAYOUT && !is_valid_field(i, ret->fields[i]))
 			return "the token has an invalid address or key; make a new one with "
 			       "\"aegisctl cluster token\"";
 	}
@@ -138,8 +154,7 @@ const char *token_decode(const char *text, struct token *ret)
 
 static const char *find_prefix(const char *text)
 {
-	while ((text = strstr(text, NAME)) && !text_starts(text, PREFIX_1) &&
-		!text_starts(text, PREFIX_2))
+	while ((text = strstr(text, NAME)) && format_of(text) == 0)
 		text++;
 	return text;
 }

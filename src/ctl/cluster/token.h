@@ -1,10 +1,10 @@
 /* Join tokens: everything that a machine needs to join a cluster, as one word. A token contains
  * keys, and is not encrypted.
  *
- * A token is "aegislb2-" and then, in unpadded URL-safe base64, the fields below, each after its
- * 16-bit length, and the first 4 bytes of their BLAKE2b-128 hash. A saved token may have format 1,
- * which is only read. It starts with "aegislb1-" and ends with TOKEN_PROFILE, or before it if that
- * is empty.
+ * A token is "aegislb3-" and then, in unpadded URL-safe base64, the fields below, each after its
+ * 16-bit length, and the first 4 bytes of their BLAKE2b-128 hash. One without TOKEN_LAYOUT has format 2,
+ * which starts with "aegislb2-" and ends before that field. A saved token may have format 1, which is
+ * only read. It starts with "aegislb1-" and ends with TOKEN_PROFILE, or before it if that is empty.
  *
  * Call sodium_init() first. */
 #ifndef CTL_CLUSTER_TOKEN_H
@@ -20,15 +20,24 @@ enum token_field {
 	TOKEN_PROFILE,	 /* cluster.profile, or "" */
 	TOKEN_SHARED,	 /* the name of the node's shared configuration, or "" */
 	TOKEN_ADMIN_KEY, /* the text of admin.key, or "" */
-	TOKEN_FIELDS
+	TOKEN_LAYOUT,	 /* TOKEN_PLACES, or "" */
+	TOKEN_HOSTS,	 /* the cluster's host names, only for display; "..." stands for more */
+	TOKEN_FIELDS,
+	/* This node's own settings, which are never encoded. */
+	TOKEN_PUBLIC = TOKEN_FIELDS, /* cluster.public_addresses */
+	TOKEN_ADVERTISE,	     /* cluster.advertise */
+	TOKEN_ALL_FIELDS
 };
 
-enum { TOKEN_FIELD_SIZE = SEAL_FILE_MAX + 1, TOKEN_TEXT_SIZE = 10 * TOKEN_FIELD_SIZE };
+#define TOKEN_PLACES "places" /* the machines are in different places: places.h */
+#define TOKEN_HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.*:_-"
+
+enum { TOKEN_FIELD_SIZE = SEAL_FILE_MAX + 1, TOKEN_TEXT_SIZE = 13 * TOKEN_FIELD_SIZE };
 
 enum { TOKEN_PORT = 7946 }; /* of every peer */
 
 struct token {
-	char fields[TOKEN_FIELDS][TOKEN_FIELD_SIZE];
+	char fields[TOKEN_ALL_FIELDS][TOKEN_FIELD_SIZE];
 };
 
 /* Tests for an address that TOKEN_PEERS or TOKEN_VIPS may have. */

@@ -97,7 +97,7 @@ def test_a_damaged_token_is_refused_and_not_echoed(tmp_path):
     damaged = [token[:n] for n in (0, 5, 9, 40, -2, -1)] + [token[1:], token + "A", token[:50] + token[51:]]
     damaged += [token[:n] + "AB"[token[n] == "A"] + token[n + 1:] for n in range(9, len(token), 29)]
     for text, message in [*((text, "whole token|incomplete or mistyped") for text in damaged),
-                          ("aegislb3" + token[8:], "newer aegislb")]:
+                          ("aegislb4" + token[8:], "newer aegislb")]:
         result = cluster("join", "--dir", tmp_path / "b", text)
         assert result.returncode == 1 and re.search(message, result.stderr) and token[20:35] not in result.stderr
         assert not (tmp_path / "b").exists()

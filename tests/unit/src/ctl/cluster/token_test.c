@@ -21,7 +21,8 @@ TestSuite(token, .init = make_plain_token);
 static void expect_round_trip(void)
 {
 	memset(&decoded, 'x', sizeof(decoded));
-	cr_expect(text_starts(token_encode(&t, text), "aegislb2-"));
+	cr_expect(text_starts(
+		token_encode(&t, text), t.fields[TOKEN_LAYOUT][0] ? "aegislb3-" : "aegislb2-"));
 	cr_assert_null(token_decode(text, &decoded));
 	for (int i = 0; i < TOKEN_FIELDS; i++)
 		cr_expect_str_eq(decoded.fields[i], t.fields[i]);
@@ -47,6 +48,26 @@ Test(token, carries_a_name_and_an_admin_key)
 	expect_round_trip();
 }
 
+Test(token, carries_the_hosts_but_not_the_own_addresses_of_machines_in_different_places)
+{
+	snprintf(t.fields[TOKEN_LAYOUT], TOKEN_FIELD_SIZE, TOKEN_PLACES);
+	snprintf(t.fields[TOKEN_HOSTS], TOKEN_FIELD_SIZE, "example.org *.example.org ...");
+	snprintf(t.fields[TOKEN_PUBLIC], TOKEN_FIELD_SIZE, "203.0.113.11");
+	snprintf(t.fields[TOKEN_ADVERTISE], TOKEN_FIELD_SIZE, "203.0.113.11");
+	expect_round_trip();
+	cr_expect_str_empty(decoded.fields[TOKEN_PUBLIC]);
+	cr_expect_str_empty(decoded.fields[TOKEN_ADVERTISE]);
+}
+
+Test(token, is_refused_with_an_unknown_layout_or_control_characters_in_a_host)
+{
+	snprintf(t.fields[TOKEN_LAYOUT], TOKEN_FIELD_SIZE, "other");
+	cr_expect_not_null(strstr(token_decode(token_encode(&t, text), &decoded), "newer"));
+	snprintf(t.fields[TOKEN_LAYOUT], TOKEN_FIELD_SIZE, TOKEN_PLACES);
+	snprintf(t.fields[TOKEN_HOSTS], TOKEN_FIELD_SIZE, "\033[2J");
+	cr_expect_not_null(token_decode(token_encode(&t, text), &decoded));
+}
+
 Test(token, is_read_in_the_first_format)
 {
 	static const char plain[] =
@@ -70,7 +91,7 @@ Test(token, is_refused_with_the_prefix_of_another_format)
 	token_encode(&t, text);
 	text[strlen("aegislb")] = '1';
 	cr_expect_not_null(token_decode(text, &decoded));
-	text[strlen("aegislb")] = '3';
+	text[strlen("aegislb")] = '4';
 	cr_expect_not_null(strstr(token_decode(text, &decoded), "newer"));
 }
 

@@ -125,7 +125,21 @@ static void check_sockets(struct survey *s, const char *path)
 
 /* --- the cluster --- */
 
-static bool knows_members(const struct config *c)
+static bool admits_other_machine(const struct firewall_rule *rules)
+{
+	while (rules && strcmp(rules->comment, "cluster") != 0)
+		rules = rules->next;
+	fputs(rules ? "aegislb: the cluster port is open only to cluster.peers and the machines "
+		      "that have joined; before another one joins, list them all in "
+		      "firewall.members\n"
+		    : "aegislb: these rules would lock out the other machine, because it has not "
+		      "joined yet, or this user cannot read state_dir; let it join first, or list "
+		      "its address in firewall.members\n",
+		stderr);
+	return rules != NULL;
+}
+
+static bool knows_members(const struct config *c, const struct firewall_rule *rules)
 {
 	if (!c->cluster.name || c->firewall.members)
 		return true;
@@ -137,6 +151,8 @@ static bool knows_members(const struct config *c)
 			return false;
 		}
 	}
+	if (firewall_admits_known_members(c))
+		return admits_other_machine(rules);
 	fputs("aegislb: warning: the cluster port is open only to the peers, proxies and servers "
 	      "in this file; list every node in firewall.members\n",
 		stderr);
@@ -147,7 +163,7 @@ bool firewall_check(const struct config *c, const struct firewall_rule *rules)
 {
 	struct survey s = {.config = c, .rules = rules};
 
-	if (!keeps_own_session(rules) || !knows_members(c))
+	if (!keeps_own_session(rules) || !knows_members(c, rules))
 		return false;
 	if (!c->firewall.admin && !has_address_in(firewall_admin(c)))
 		fputs("aegislb: warning: SSH is open only to Tailscale (100.64.0.0/10), where this "

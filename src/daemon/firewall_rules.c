@@ -115,7 +115,7 @@ static struct firewall_networks proxies_of(
 static bool is_balancer(const struct config *c)
 {
 	return config_has_listener(c, MODE_PASSTHROUGH) || c->cluster.n_vips > 0 ||
-	       c->anycast.n_addresses > 0;
+	       c->cluster.n_public_addresses > 0 || c->anycast.n_addresses > 0;
 }
 
 /* On a backend node, port 80 has no accept_proxy but also belongs behind the balancers. */
@@ -194,6 +194,34 @@ static struct firewall_networks likely_members(struct builder *b)
 	return set;
 }
 
+bool firewall_admits_known_members(const struct config *c)
+{
+	struct roster roster;
+	bool has_public;
+
+	if (c->firewall.members || c->cluster.n_public_addresses > 0)
+		return !c->firewall.members;
+	roster = roster_load(c->state_dir, c->user);
+	has_public = roster_has(&roster, ROSTER_PUBLIC, NULL);
+	free(roster.all);
+	return has_public;
+}
+
+/* Returns the peers and the recorded members, without this node. */
+static struct firewall_networks known_members(struct builder *b)
+{
+	const struct config_cluster *c = &b->config->cluster;
+	struct firewall_networks all = {0}, others = {0};
+
+	for (size_t i = 0; i < c->n_peers; i++)
+		append_host(b, &all, &c->peers[i]);
+	append_learned(b, &all, ROSTER_NODE);
+	for (size_t i = 0; i < all.n; i++)
+		if (!addr_ip_eq(&all.all[i].addr, &c->advertise))
+			append(b, &others, all.all[i]);
+	return others;
+}
+
 static void add_cluster(struct builder *b)
 {
 	const struct config *c = b->config;
@@ -204,10 +232,15 @@ static void add_cluster(struct builder *b)
 
 	if (!c->cluster.name || !is_remote(&rule.to))
 		return;
-	rule.from = c->firewall.members ? networks(c->firewall.members, c->firewall.n_members)
-					: likely_members(b);
-	for (size_t i = 0; i < c->cluster.n_peers; i++)
-		append_host(b, &rule.from, &c->cluster.peers[i]);
+	if (firewall_admits_known_members(c)) {
+		rule.from = known_members(b);
+	} else {
+		rule.from = c->firewall.members
+				    ? networks(c->firewall.members, c->firewall.n_members)
+				    : likely_members(b);
+		for (size_t i = 0; i < c->cluster.n_peers; i++)
+			append_host(b, &rule.from, &c->cluster.peers[i]);
+	}
 	if (rule.from.n > 0)
 		add_rule(b, rule);
 }

@@ -24,6 +24,10 @@ const struct firewall_rule *firewall_rules(const struct config *c, struct arena 
 /* Returns the networks from which SSH is allowed. */
 struct firewall_networks firewall_admin(const struct config *c);
 
+/* Tests whether the cluster port is open to the known members alone, because a member has public addresses
+ * and firewall.members has no network. */
+bool firewall_admits_known_members(const struct config *c);
+
 /* Tests whether a rule opens this TCP port to `source`, or to anyone if that is NULL. */
 bool firewall_allows(const struct firewall_rule *rules, uint16_t port, const struct addr *source);
 

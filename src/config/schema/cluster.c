@@ -547,12 +547,13 @@ static void name_by_address(
 	c->vips = vips;
 }
 
-/* A node that finds its own address expects the others, present and future, in the same network. */
+/* A node that finds its own address expects the others, present and future, in the same network.
+ * That of a rented machine has the provider's other customers instead. */
 static void default_firewall(struct config_reader *r, const struct config_cluster *c)
 {
 	struct addr_prefix *network = arena_alloc(r->arena, sizeof(*network));
 
-	if (!r->running && addr_local_network(&c->bind, network)) {
+	if (!r->running && c->n_public_addresses == 0 && addr_local_network(&c->bind, network)) {
 		r->config->firewall.members = network;
 		r->config->firewall.n_members = 1;
 	}

@@ -95,6 +95,10 @@ static void collect_node(
 	roster_add(next, ROSTER_NODE, node->name, "-", &node->addr);
 	if (!node->self && node->flags & CLUSTER_FLAG_REMOVED)
 		return;
+	if (node->public_addresses.n > 0)
+		roster_add(next, ROSTER_PUBLIC, node->name, "-", &node->addr);
+	else if (!node->has_digest)
+		roster_copy(next, &m->roster, ROSTER_PUBLIC, node->name, "-");
 	if (is_absent(m, node))
 		roster_add(next, ROSTER_ABSENT, node->name, "-", &node->addr);
 	for (size_t i = 0; i < c->n_backends; i++)
@@ -256,6 +260,31 @@ void member_servers_report_problems(const struct member_servers *m, struct probl
 {
 	if (cluster_enabled(m->deps.cluster))
 		proxies_report_problems(&m->proxies, list);
+}
+
+const struct roster_entry *member_servers_next_unheard(
+	const struct member_servers *m, size_t *cursor)
+{
+	if (!m || m->deps.process->config->cluster.n_vips > 0 ||
+		!roster_has(&m->roster, ROSTER_PUBLIC, NULL))
+		return NULL;
+	while (*cursor < m->roster.n) {
+		const struct roster_entry *e = &m->roster.all[(*cursor)++];
+
+		if (e->kind == ROSTER_ABSENT && !cluster_find_name(m->deps.cluster, e->node))
+			return e;
+	}
+	return NULL;
+}
+
+const struct addr *member_servers_find_unheard(const struct member_servers *m, const char *node)
+{
+	const struct roster_entry *e;
+
+	for (size_t cursor = 0; (e = member_servers_next_unheard(m, &cursor));)
+		if (strcmp(e->node, node) == 0)
+			return &e->addr;
+	return NULL;
 }
 
 size_t member_servers_add_seeds(

@@ -8,7 +8,7 @@
 #define CONTROL_ROUTING_MEMBER_SERVERS_MEMBER_SERVERS_H
 
 #include "control/core/process.h"
-#include "net/addr.h"
+#include "control/routing/member_servers/roster.h"
 
 struct member_servers;
 struct problems;
@@ -44,6 +44,15 @@ void member_servers_configure(struct member_servers *m);
 
 /* Reports the balancers that are trusted by their address. */
 void member_servers_report_problems(const struct member_servers *m, struct problems *list);
+
+/* Iterates over the remembered nodes that have not responded since this node started, in a cluster with
+ * public addresses. It has no voters, which otherwise tell who is missing. Start with *cursor = 0. Accepts
+ * NULL, and returns NULL at the end. The result is valid until the loop runs again. */
+const struct roster_entry *member_servers_next_unheard(
+	const struct member_servers *m, size_t *cursor);
+
+/* Returns the cluster address of such a node, or NULL. */
+const struct addr *member_servers_find_unheard(const struct member_servers *m, const char *node);
 
 /* Appends the remembered nodes' cluster addresses to the `n` in `addrs`. Returns the new number. */
 size_t member_servers_add_seeds(

@@ -10,8 +10,8 @@
 enum { FILE_MAX = 1 << 22, STEP = 64 };
 
 static const char head[] = "aegislb members 1\n";
-static const char *const kinds[ROSTER_KINDS] = {
-	"node", "balancer", "vip", "listener", "signer", "address", "receiver", "port", "absent"};
+static const char *const kinds[ROSTER_KINDS] = {"node", "balancer", "vip", "listener", "signer",
+	"address", "receiver", "port", "absent", "public"};
 
 void roster_add(struct roster *r, enum roster_kind kind, const char *node, const char *listener,
 	const struct addr *addr)

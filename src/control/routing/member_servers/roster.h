@@ -19,6 +19,7 @@ enum roster_kind {
 	ROSTER_RECEIVER, /* a bind address of a member's listener with accept_proxy */
 	ROSTER_PORT,	 /* the same for a wildcard bind; only the port counts */
 	ROSTER_ABSENT,	 /* a member that is stopped or dead, whose servers get no clients */
+	ROSTER_PUBLIC,	 /* the cluster address of a member that has public addresses */
 	ROSTER_KINDS
 };
 

@@ -111,6 +111,28 @@ static void vips_of(const json_t *cluster, const char *member, char *ret, size_t
 	}
 }
 
+/* Tests whether visitors reach the members at their own addresses, instead of a VIP. */
+static bool has_public_members(const json_t *cluster)
+{
+	const json_t *members = json_object_get(cluster, "members");
+
+	for (size_t i = 0; i < json_array_size(members); i++)
+		if (json_object_get(json_array_get(members, i), "public_addresses"))
+			return json_array_size(json_object_get(cluster, "vips")) == 0;
+	return false;
+}
+
+static void public_cell(struct table_row *r, const json_t *m)
+{
+	const json_t *list = json_object_get(m, "public_addresses");
+	char text[TABLE_CELL] = "";
+
+	for (size_t i = 0, n = 0; i < json_array_size(list) && n < sizeof(text); i++)
+		n += (size_t)snprintf(text + n, sizeof(text) - n, "%s%s", n ? " " : "",
+			json_string_value(json_array_get(list, i)));
+	table_text(r, COLOUR_PLAIN, "%s", text);
+}
+
 static void member_row(struct table *t, const json_t *cluster, const json_t *m)
 {
 	const json_t *rtt = json_object_get(m, "rtt_ms");
@@ -129,7 +151,10 @@ static void member_row(struct table *t, const json_t *cluster, const json_t *m)
 	else
 		table_number(r, "%s", "");
 	table_text(r, COLOUR_DIM, "%s", field_string(m, "version"));
-	table_text(r, COLOUR_GOOD, "%s", vips);
+	if (has_public_members(cluster))
+		public_cell(r, m);
+	else
+		table_text(r, COLOUR_GOOD, "%s", vips);
 }
 
 static void show_quorum(const json_t *cluster, bool coloured)
@@ -139,7 +164,8 @@ static void show_quorum(const json_t *cluster, bool coloured)
 
 	colour_print(COLOUR_HEAD, coloured, "cluster %s", field_string(cluster, "cluster"));
 	if (field_number(quorum, "voters") == 0) {
-		printf("  no VIPs configured\n");
+		puts(has_public_members(cluster) ? "  no VIPs, so no quorum is needed"
+						 : "  no VIPs configured");
 		return;
 	}
 	printf("  ");
@@ -185,8 +211,8 @@ static bool is_looked_for(const json_t *cluster, size_t i)
 
 static void show_members(const json_t *cluster, bool coloured)
 {
-	static const char *const names[] = {
-		"MEMBER", "ADDRESS", "ROLE", "STATE", "SINCE", "RTT", "VERSION", "VIPS"};
+	const char *const names[] = {"MEMBER", "ADDRESS", "ROLE", "STATE", "SINCE", "RTT",
+		"VERSION", has_public_members(cluster) ? "PUBLIC ADDRESSES" : "VIPS"};
 	const json_t *members = json_object_get(cluster, "members");
 	static const unsigned char optional[] = {
 		5, 6, 4, 2, 1, 0}; /* RTT, VERSION, SINCE, ROLE, ADDRESS */

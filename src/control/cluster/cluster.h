@@ -152,6 +152,9 @@ struct gossip_self cluster_connectivity(const struct cluster *cl);
 /* Removes a dead or departed member. Returns false for a live member or this node. */
 bool cluster_forget(struct cluster *cl, uint64_t id);
 
+/* Records the removal of a node that has been no member since this one started. */
+void cluster_forget_unheard(struct cluster *cl, const char *name, const struct addr *addr);
+
 struct cluster_hooks {
 	/* A member joined, or its state or node record changed. */
 	void (*member)(void *arg, const struct cluster_member *m);

@@ -21,7 +21,15 @@ struct group {
 	const char *names[NAMES_MAX];
 };
 
-const char *cluster_role_name(enum cluster_role role)
+bool cluster_has_public_member(struct cluster *cl)
+{
+	for (size_t i = 0; i < cluster_members(cl); i++)
+		if (cluster_member_at(cl, i)->public_addresses.n > 0)
+			return true;
+	return false;
+}
+
+const char *cluster_role_name(struct cluster *cl, enum cluster_role role)
 {
 	static const char *const names[] = {
 		[CLUSTER_ROLE_BALANCER] = "balancers",
@@ -29,7 +37,8 @@ const char *cluster_role_name(enum cluster_role role)
 		[CLUSTER_ROLE_BACKEND] = "backend nodes",
 	};
 
-	return names[role];
+	return role == CLUSTER_ROLE_BACKEND && cluster_has_public_member(cl) ? "nodes"
+									     : names[role];
 }
 
 enum cluster_role cluster_role_of(const struct cluster_member *m)
@@ -211,7 +220,7 @@ void cluster_agreement(struct cluster *cl, enum cluster_role role, struct cluste
 static void check_role(
 	struct cluster *cl, enum cluster_role role, char logged[CLUSTER_AGREEMENT_SIZE])
 {
-	const char *nodes = cluster_role_name(role);
+	const char *nodes = cluster_role_name(cl, role);
 	struct cluster_agreement a;
 
 	cluster_agreement(cl, role, &a);

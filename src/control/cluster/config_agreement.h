@@ -30,7 +30,10 @@ void cluster_set_config(struct cluster *cl, const struct config *c);
 bool cluster_lacks_shared(struct cluster *cl, uint64_t id);
 
 /* Returns the role's plural name, such as "balancers". */
-const char *cluster_role_name(enum cluster_role role);
+const char *cluster_role_name(struct cluster *cl, enum cluster_role role);
+
+/* Tests whether a member has public addresses. Visitors then reach the nodes without a balancer. */
+bool cluster_has_public_member(struct cluster *cl);
 
 enum cluster_role cluster_role_of(const struct cluster_member *m);
 

@@ -30,7 +30,7 @@ static void check_address(struct cluster *cl)
 PROBLEM_KIND(address_lost, PROBLEM_CRITICAL, "No interface has this node's cluster address.",
 	"Restore it, or restart with a new `cluster.bind`.", .affects = "*");
 PROBLEM_KIND(member_nat, PROBLEM_WARNING, "A member is [behind NAT](cluster.md#a-node-behind-nat).",
-	"Correct its `cluster.advertise`, and forward the port.", .affects = "*");
+	"Correct its `cluster.advertise`, and forward the port, or use a VPN.", .affects = "*");
 
 static void report_address(const struct cluster *cl, struct problems *list)
 {
@@ -51,7 +51,7 @@ static bool is_interface_of(const struct cluster *cl, uint64_t id, const struct 
 	struct wire_reader r = wire_read(cluster_record(cl, id, CLUSTER_RECORD_ADDRESSES));
 
 	for (bool is_known = wire_u8(&r) == 1; is_known && wire_left(&r) >= sizeof(a->ip);)
-		if (memcmp(wire_bytes(&r, sizeof(a->ip)).p, a->ip, sizeof(a->ip)) == 0)
+		if (span_eq(wire_bytes(&r, sizeof(a->ip)), span_of(a->ip, sizeof(a->ip))))
 			return true;
 	return false;
 }
@@ -64,13 +64,37 @@ static void report_translation(struct problems *list, const struct cluster_membe
 
 	problems_add(list, &problem_member_nat, sender->name,
 		"announces %s, but %s gets its datagrams from %s: on %s, set cluster.advertise to "
-		"the address that other nodes reach it at, and forward its ports",
+		"the address that other nodes reach it at, and forward its ports, or run the "
+		"cluster over a VPN",
 		addr_format(&sender->addr, announced), receiver, addr_format_ip(&from, seen),
 		sender->name);
 }
 
+bool cluster_member_sees_nat(const struct cluster *cl, const struct cluster_member *m)
+{
+	struct gossip_symptoms s = gossip_symptoms(cl->gossip, mono_now(), m->id);
+	struct addr own_source = cluster_addr_from(&s.own_source);
+
+	return s.sees_translated && !addr_ip_eq(&own_source, &cl->conf->bind);
+}
+
 /* A node with `advertise` reaches neighbours on its own side of the router untranslated. That is no
  * fault if its advertised address works for them too. */
+bool cluster_is_behind_nat(struct cluster *cl, const struct cluster_member *m)
+{
+	struct mono now = mono_now();
+	struct gossip_symptoms s = gossip_symptoms(cl->gossip, now, m->id);
+	bool is_reached = cluster_is_live(m) && cl->liveness &&
+			  !liveness_is_missing(cl->liveness, m->id, now, 0);
+
+	if (!m->self)
+		return s.is_translated && !(is_reached && is_interface_of(cl, m->id, &s.source));
+	for (size_t i = 1; i < cluster_members(cl); i++)
+		if (cluster_member_sees_nat(cl, cluster_member_at(cl, i)))
+			return true;
+	return false;
+}
+
 static void report_nat(struct cluster *cl, struct problems *list)
 {
 	struct mono now = mono_now();
@@ -79,14 +103,10 @@ static void report_nat(struct cluster *cl, struct problems *list)
 	for (size_t i = 1; i < cluster_members(cl); i++) {
 		const struct cluster_member *m = cluster_member_at(cl, i);
 		struct gossip_symptoms s = gossip_symptoms(cl->gossip, now, m->id);
-		struct addr own_source = cluster_addr_from(&s.own_source);
-		bool is_reached = cluster_is_live(m) && cl->liveness &&
-				  !liveness_is_missing(cl->liveness, m->id, now, 0);
 
-		if (s.is_translated && !(is_reached && is_interface_of(cl, m->id, &s.source)))
+		if (cluster_is_behind_nat(cl, m))
 			report_translation(list, m, cl->setup.config->node, &s.source);
-		if (s.sees_translated && !is_self_reported &&
-			!addr_ip_eq(&own_source, &cl->conf->bind)) {
+		if (!is_self_reported && cluster_member_sees_nat(cl, m)) {
 			report_translation(list, cluster_member_at(cl, 0), m->name, &s.own_source);
 			is_self_reported = true;
 		}

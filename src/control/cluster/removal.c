@@ -59,6 +59,13 @@ void cluster_removal_record(
 		mono_add_ms(mono_now(), CLUSTER_REPLACED_DAYS * 86400000ULL));
 }
 
+void cluster_forget_unheard(struct cluster *cl, const char *name, const struct addr *addr)
+{
+	struct gossip_addr last = cluster_addr_to(addr);
+
+	cluster_removal_record(cl, cluster_node_id(cl, name), 0, &last);
+}
+
 bool cluster_is_removed(const struct cluster *cl, uint64_t id)
 {
 	struct gossip_member m;

@@ -5,7 +5,7 @@
 #include "daemon/wiring/subsystem.h"
 
 SUBSYSTEM_OPEN(alerts, s->base, s->process, s->event_log, s->servers, s->cluster, s->setup.program,
-	&s->problems);
+	&s->problems, s->member_servers);
 
 static void tick(struct subsystems *s)
 {

@@ -10,8 +10,8 @@ static bool open_shared_config(struct subsystems *s)
 		return true;
 	s->shared_config = shared_config_new(&(struct shared_config_deps){s->base, s->process,
 		s->event_log, s->store, s->servers, s->cluster, s->overrides, s->failures,
-		s->certificates, s->reload, s->vip, s->discovery, s->sockets, s->load,
-		s->setup.why_no_mirror, s->setup.mirror_needs_restart});
+		s->certificates, s->reload, s->vip, s->member_servers, s->discovery, s->sockets,
+		s->load, s->setup.why_no_mirror, s->setup.mirror_needs_restart});
 	return s->shared_config != NULL;
 }
 

@@ -8,6 +8,7 @@
 #include "control/lifecycle/state/state.h"
 #include "control/monitoring/stats/status.h"
 #include "control/routing/announcements/announcements.h"
+#include "control/routing/member_servers/member_servers.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -200,6 +201,16 @@ static bool remove_voter(struct command *cmd, const char *name, bool is_member)
 	return false;
 }
 
+static void forget_unheard(const struct subsystems *deps, const char *name)
+{
+	const struct addr *address = member_servers_find_unheard(deps->member_servers, name);
+
+	if (!address)
+		return;
+	cluster_forget_unheard(deps->cluster, name, address);
+	member_servers_refresh(deps->member_servers);
+}
+
 static void run_forget(struct command *cmd)
 {
 	struct cluster *cl = cmd->deps->cluster;
@@ -215,6 +226,7 @@ static void run_forget(struct command *cmd)
 	m = cluster_find_name(cl, name);
 	if (m && (m->self || m->state == CLUSTER_ALIVE || m->state == CLUSTER_SUSPECT))
 		return refuse_forget(cmd, m);
+	forget_unheard(cmd->deps, name);
 	is_removed = cluster_is_removed(cl, cluster_node_id(cl, name));
 	is_removed |= !m && announcements_forget(cmd->deps->announcements, name);
 	if (!cmd->deps->vip && !is_removed && (!m || m->balancer))

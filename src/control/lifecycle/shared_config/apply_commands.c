@@ -7,6 +7,7 @@
 #include "control/core/process.h"
 #include "control/core/subsystems.h"
 #include "control/failover/vip/vip.h"
+#include "control/routing/member_servers/member_servers.h"
 #include "rollout/loss_text.h"
 #include "wording/replies.h"
 
@@ -443,11 +444,15 @@ static void warn_of_unseen_nodes(const struct shared_config *sc, struct upload *
 {
 	const struct config_cluster *conf = &sc->deps.process->config->cluster;
 	struct cluster *cl = sc->deps.cluster;
+	const struct roster_entry *e;
 	char address[ADDR_TEXT_MAX];
 	const char *name;
 
 	for (size_t cursor = 0; sc->deps.vip && (name = vip_next_unheard(sc->deps.vip, &cursor));)
 		warn_of_node(u, name);
+	for (size_t cursor = 0;
+		(e = member_servers_next_unheard(sc->deps.member_servers, &cursor));)
+		warn_of_node(u, e->node);
 	for (size_t i = 0; !u->messages && cluster_members(cl) == 1 && i < conf->n_peers; i++)
 		if (conf->peers[i].family != AF_UNSPEC &&
 			!addr_eq(&conf->peers[i], &conf->advertise))

@@ -23,6 +23,7 @@ struct shared_config_deps {
 	struct certificates *certificates;
 	struct reload *reload;
 	struct vip *vip;
+	const struct member_servers *member_servers;
 	const struct discovery *discovery;
 	struct sockets *sockets;
 	const struct load *load;

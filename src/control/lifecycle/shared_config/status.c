@@ -2,6 +2,7 @@
 #include "control/lifecycle/shared_config/internal.h"
 
 #include "config/shared.h"
+#include "control/cluster/faults.h"
 #include "control/core/json.h"
 #include "control/core/metrics_writer.h"
 #include "control/core/problems/problems.h"
@@ -246,6 +247,11 @@ static void report_empty(const struct shared_config *sc, struct problems *list)
 		problems_add(list, &problem_shared_empty, sc->name,
 			"the stored revision does not load: %s; run \"aegisctl apply %s FILE\"",
 			stored, sc->name);
+	else if (cluster_is_behind_nat(sc->deps.cluster, cluster_member_at(sc->deps.cluster, 0)))
+		problems_add(list, &problem_shared_empty, sc->name,
+			"this node has no revision yet, because it is behind NAT and the other "
+			"nodes cannot reach it: set cluster.advertise and forward its ports, or "
+			"run the cluster over a VPN");
 	else
 		problems_add(list, &problem_shared_empty, sc->name,
 			"this node has no revision yet; run \"aegisctl apply %s FILE\"", sc->name);

@@ -24,6 +24,7 @@ struct alerts_deps {
 	struct cluster *cluster;
 	const char *program; /* the daemon, beside which its helper is installed */
 	const struct problem_source *problems;
+	const struct member_servers *member_servers; /* may be NULL */
 };
 
 struct alerts *alerts_new(const struct alerts_deps *deps);

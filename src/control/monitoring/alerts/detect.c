@@ -4,6 +4,7 @@
 #include "control/backends/servers/restart.h"
 #include "control/cluster/vip_remote.h"
 #include "control/monitoring/alerts/internal.h"
+#include "control/routing/member_servers/member_servers.h"
 
 #include <limits.h>
 #include <stdarg.h>
@@ -180,9 +181,9 @@ static void assess_member(struct alerts *a, const char *name, struct finding *f)
 {
 	const struct cluster_member *m = cluster_find_name(a->deps.cluster, name);
 
-	if (!m)
+	if (!m && !member_servers_find_unheard(a->deps.member_servers, name))
 		return;
-	if (m->state == CLUSTER_DEAD) {
+	if (!m || m->state == CLUSTER_DEAD) {
 		f->delay_ms = urgent_ms(a);
 		conclude(f, VERDICT_BAD, "member %s is lost: %s gets no heartbeat from it", name,
 			this_node(a));

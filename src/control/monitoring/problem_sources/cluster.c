@@ -4,6 +4,7 @@
 #include "control/cluster/identity.h"
 #include "control/core/json.h"
 #include "control/failover/vip/vip.h"
+#include "control/routing/member_servers/member_servers.h"
 #include "textbuf/textbuf.h"
 
 enum { FORGET_COMMANDS_MAX = 10 }; /* they fit a problem's text, even with the longest names */
@@ -94,6 +95,7 @@ static void report_membership(const struct subsystems *deps, struct problems *li
 	struct cluster_warnings warnings;
 	json_t *cluster = cluster_json_and_warnings(deps, &warnings), *item;
 	const json_t *quorum = json_object_get(cluster, "quorum");
+	const struct roster_entry *unheard;
 	bool is_member_lost = false;
 	size_t i;
 
@@ -107,7 +109,9 @@ static void report_membership(const struct subsystems *deps, struct problems *li
 	}
 	json_array_foreach(json_object_get(cluster, "members"), i, item)
 	{
-		bool is_dead = strcmp(json_text_of(item, "state"), "dead") == 0;
+		const struct cluster_member *m = cluster_member_at(deps->cluster, i);
+		bool is_dead =
+			m->state == CLUSTER_DEAD && !cluster_member_sees_nat(deps->cluster, m);
 
 		if ((!is_dead && strcmp(json_text_of(item, "state"), "left") != 0) ||
 			cluster_is_removed(deps->cluster,
@@ -117,6 +121,11 @@ static void report_membership(const struct subsystems *deps, struct problems *li
 		problems_add(list, is_dead ? &problem_member_down : &problem_member_left,
 			json_text_of(item, "name"), "member %s",
 			is_dead ? "is dead" : "was stopped");
+	}
+	for (i = 0; (unheard = member_servers_next_unheard(deps->member_servers, &i));) {
+		is_member_lost = true;
+		problems_add(list, &problem_member_down, unheard->node,
+			"member has not responded since this node started");
 	}
 	report_warnings(deps, &warnings, is_member_lost, list);
 	json_decref(cluster);

@@ -5,6 +5,7 @@
 
 #include "base/wire.h"
 #include "control/cluster/config_agreement.h"
+#include "control/cluster/faults.h"
 #include "control/cluster/identity.h"
 #include "control/cluster/vip_remote.h"
 #include "control/core/json.h"
@@ -12,6 +13,7 @@
 #include "control/failover/dns/dns_failover.h"
 #include "control/failover/mirror/mirror.h"
 #include "control/failover/vip/vip.h"
+#include "control/routing/member_servers/member_servers.h"
 #include "log/log.h"
 
 #include <inttypes.h>
@@ -56,7 +58,7 @@ static void warn_digests(const struct subsystems *deps, struct cluster_warnings 
 		if (a.digests <= 1)
 			continue;
 		added = warn(w, "digest differs: the configurations of the %s are not equal: %s",
-			cluster_role_name(work), a.text);
+			cluster_role_name(deps->cluster, work), a.text);
 		if (added)
 			memcpy(added->differing_hosts, a.differing_hosts,
 				sizeof(a.differing_hosts));
@@ -84,6 +86,8 @@ static bool has_heard_nobody(const struct subsystems *deps)
 		others++;
 		removed += cluster_is_removed_address(deps->cluster, &conf->peers[i]);
 	}
+	if (member_servers_next_unheard(deps->member_servers, &(size_t){0}))
+		return cluster_members(deps->cluster) == 1;
 	/* A removal has only the node's last address, and `peers` may have an earlier one. */
 	if (is_only_voter(deps) && others <= cluster_count_removed(deps->cluster))
 		return false;
@@ -96,7 +100,9 @@ static void warn_standing(const struct subsystems *deps, struct cluster_warnings
 
 	if (cluster_rejection_reason(deps->cluster)[0])
 		warn_as(w, CLUSTER_WARNING_REJECTION, cluster_rejection_reason(deps->cluster));
-	else if (s.isolated && vip_explains_isolation(deps->vip))
+	else if (s.isolated &&
+		 (vip_explains_isolation(deps->vip) ||
+			 cluster_is_behind_nat(deps->cluster, cluster_member_at(deps->cluster, 0))))
 		warn(w, "no peer is reachable: see `show problems` for the cause");
 	else if (s.isolated || has_heard_nobody(deps))
 		warn(w,
@@ -118,7 +124,8 @@ static void warn_liveness(const struct subsystems *deps, struct cluster_warnings
 		const struct cluster_member *m = cluster_member_at(deps->cluster, i);
 		char addr[ADDR_TEXT_MAX];
 
-		if (cluster_liveness_is_down(deps->cluster, m))
+		if (cluster_liveness_is_down(deps->cluster, m) &&
+			!cluster_is_behind_nat(deps->cluster, m))
 			warn(w,
 				"no TCP connection to %s (%s), although UDP works: allow TCP in "
 				"the firewall; until then a crash is detected only by timeout",
@@ -224,14 +231,15 @@ static json_t *json_rtt(const struct cluster_member *m)
 	return m->rtt_us < 0 ? json_null() : json_real((double)m->rtt_us / 1000);
 }
 
-/* A standalone node is a balancer. So are the nodes that pass TLS through, unless the cluster has VIPs. */
+/* A standalone node is a balancer. So are the nodes that have public addresses or pass TLS through, unless
+ * the cluster has VIPs. */
 static const char *role_name(const struct subsystems *deps, const struct cluster_member *m)
 {
-	bool passes = cluster_role_of(m) == CLUSTER_ROLE_PASSTHROUGH;
+	bool is_front = m->public_addresses.n > 0 || cluster_role_of(m) == CLUSTER_ROLE_PASSTHROUGH;
 
-	for (size_t i = 0; passes && i < cluster_members(deps->cluster); i++)
-		passes = !cluster_member_at(deps->cluster, i)->balancer;
-	return passes || m->balancer || !cluster_enabled(deps->cluster) ? "balancer" : "backend";
+	for (size_t i = 0; is_front && i < cluster_members(deps->cluster); i++)
+		is_front = !cluster_member_at(deps->cluster, i)->balancer;
+	return is_front || m->balancer || !cluster_enabled(deps->cluster) ? "balancer" : "backend";
 }
 
 /* Tests whether a member should have this node's configuration, and has another. */
@@ -256,17 +264,30 @@ static json_t *json_addr(const struct cluster_member *m)
 	return m->addr.family == AF_UNSPEC ? json_null() : json_string(addr_format(&m->addr, text));
 }
 
+/* Returns NULL if the member has none. */
+static json_t *json_public_addresses(const struct cluster_member *m)
+{
+	json_t *list = m->public_addresses.n > 0 ? json_array() : NULL;
+	char ip[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; i < m->public_addresses.n; i++)
+		json_array_append_new(
+			list, json_string(addr_format_ip(&m->public_addresses.all[i], ip)));
+	return list;
+}
+
 static json_t *json_member(
 	const struct subsystems *deps, const struct cluster_member *m, bool has_mismatch)
 {
 	bool differs = has_mismatch && differs_from_self(m, cluster_member_at(deps->cluster, 0));
 
-	return json_pack("{s:s,s:o,s:s,s:s,s:I,s:o,s:o,s:s,s:o,s:o,s:o*}", "name", m->name,
+	return json_pack("{s:s,s:o,s:s,s:s,s:I,s:o,s:o,s:s,s:o,s:o,s:o*,s:o*}", "name", m->name,
 		"address", json_addr(m), "role", role_name(deps, m), "state",
 		cluster_state_name(m->state), "incarnation", (json_int_t)m->incarnation, "since",
 		json_time(m->since_wall_us), "rtt_ms", json_rtt(m), "version", m->version,
 		"config_digest", json_hex(m->has_digest, m->config_digest), "id",
-		json_hex(true, m->id), "config_differs", differs ? json_true() : NULL);
+		json_hex(true, m->id), "config_differs", differs ? json_true() : NULL,
+		"public_addresses", json_public_addresses(m));
 }
 
 static json_t *json_members(const struct subsystems *deps, bool has_mismatch)
@@ -479,6 +500,19 @@ static void write_vips(const struct subsystems *deps, struct textbuf *out)
 	}
 }
 
+static void write_public_addresses(const struct subsystems *deps, struct textbuf *out)
+{
+	char ip[ADDR_TEXT_MAX];
+
+	for (size_t i = 0; i < cluster_members(deps->cluster); i++) {
+		const struct cluster_member *m = cluster_member_at(deps->cluster, i);
+
+		for (size_t k = 0; k < m->public_addresses.n; k++)
+			textbuf_fmt(out, "public address %s: %s\n",
+				addr_format_ip(&m->public_addresses.all[k], ip), m->name);
+	}
+}
+
 static void write_quorum(const struct subsystems *deps, struct textbuf *out)
 {
 	struct elect_quorum q;
@@ -515,6 +549,8 @@ static void write_balancers(const struct subsystems *deps, struct textbuf *out)
 {
 	struct balancers b = count_balancers(deps);
 
+	if (b.all == 0 && cluster_has_public_member(deps->cluster))
+		return textbuf_str(out, "no VIPs, so no quorum is needed\n");
 	if (b.all == 0)
 		return textbuf_str(out, "this node has no VIPs and no vote\n");
 	textbuf_fmt(out, "a backend node: no VIPs, no vote; %u of %u balancers are alive\n",
@@ -548,6 +584,7 @@ void cluster_text(const struct subsystems *deps, struct textbuf *out)
 	else
 		write_balancers(deps, out);
 	write_vips(deps, out);
+	write_public_addresses(deps, out);
 	dns_failover_text(deps->dns_failover, out);
 	mirror_text(deps->mirror, out);
 	write_keys(deps, out);

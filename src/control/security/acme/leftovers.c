@@ -1,4 +1,5 @@
 /* Finds and deletes the private keys that stay in the state directory when a node stops terminating TLS. */
+#include "config/shared.h"
 #include "control/core/problems/problems.h"
 #include "control/security/acme/internal.h"
 
@@ -140,6 +141,10 @@ PROBLEM_KIND(certificates_unused, PROBLEM_NOTICE,
 
 void leftovers_report(const struct acme *a, struct problems *list)
 {
+	const struct config_shared *shared = a->deps.process->config->shared;
+
+	if (shared && shared->header.number == 0) /* the first revision may need the keys */
+		return;
 	if (a->is_on ? has_unusable_certificates(a) : a->leftovers.are_present)
 		problems_add(list, &problem_certificates_unused, NULL,
 			"%s/" ACME_FILE " has private keys that this node does not use: %srun "

@@ -11,13 +11,16 @@ import {topologyCard} from "./topology.js";
 
 function members({cluster: name, node, members: rows, vips, quorum}) {
     const owned = m => vips.filter(vip => vip.owner === m.name);
+    const reachedAt = vips.length === 0 && rows.some(m => m.public_addresses)
+        ? {label: "Public addresses", class: "wide", text: m => joined(...m.public_addresses || [])}
+        : {label: "VIPs", class: "wide", text: m => joined(...owned(m).map(vip => vip.address)),
+            small: m => joined(...owned(m).map(vip => `on ${vip.interface} for ${age(vip.since)}`))};
     const votes = `${quorum.met ? "quorum" : "no quorum"}, ${quorum.alive} of ${quorum.voters} voters alive`;
     return table({title: "Cluster", note: joined(name, quorum.voters > 0 && votes), rows: worstFirst(rows, memberTone),
         key: m => m.name, first: 10, columns: [
             {label: "Member", class: "name", text: m => m.name, small: m => joined(m.role, m.address)},
             {label: "State", class: "state", pill: m => [m.state, memberTone(m)], small: m => m.since && `for ${age(m.since)}`},
-            {label: "VIPs", class: "wide", text: m => joined(...owned(m).map(vip => vip.address)),
-                small: m => joined(...owned(m).map(vip => `on ${vip.interface} for ${age(vip.since)}`))},
+            reachedAt,
             {label: "Version", class: "version", text: m => m.version, small: m => m.config_differs && "configuration differs"},
             number("Round trip", m => m.name === node ? "this node" : m.rtt_ms && m.state === "alive" ? milliseconds(m.rtt_ms) : "–"),
         ]});

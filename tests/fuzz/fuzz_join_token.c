@@ -21,6 +21,7 @@ static void check(const char *text)
 		strpbrk(t.fields[TOKEN_VIPS], "\"\\\n$") ||
 		strpbrk(t.fields[TOKEN_SHARED], "\"\\\n$") ||
 		strpbrk(t.fields[TOKEN_PROFILE], "\"\\\n$"));
+	BUG_ON(strpbrk(t.fields[TOKEN_PRIVATE_HOSTS], "\033\r\n"));
 	BUG_ON(strpbrk(t.fields[TOKEN_HOSTS], "\033\r\n") || t.fields[TOKEN_PUBLIC][0] ||
 		t.fields[TOKEN_ADVERTISE][0]);
 	BUG_ON(token_decode(token_encode(&t, encoded), &again));

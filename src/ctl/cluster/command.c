@@ -438,6 +438,8 @@ static int run_join(const struct request *q, const char *text)
 		places_find_public(&t);
 		places_use_public(&t);
 	}
+	if (!places_may_join(&t))
+		return EXIT_FAILURE;
 	if (t.fields[TOKEN_SHARED][0])
 		return join_shared(q, &t, finding);
 	if (!install(q->dir, &t))

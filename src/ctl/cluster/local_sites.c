@@ -114,27 +114,16 @@ void local_sites_print(const struct effective *e)
 void local_sites_print_private(const struct effective *e, const struct token *t)
 {
 	const char *node = effective_find(e, "node");
-	size_t n = 0;
 
-	local_sites_print_hosts(
-		"The other machine gets the same sites, and responds for these hosts:", t);
+	local_sites_print_hosts(stdout,
+		"The other machine gets the same sites, and responds for these hosts:",
+		t->fields[TOKEN_HOSTS]);
 	printf("It forwards no request here until you add nodes = [\"%s\"]; to a site with\n"
 	       "\"aegisctl edit\". Until then, 127.0.0.1 and containers mean its own.\n",
 		node ? node : "NODE");
-	for (const struct effective_setting *s = e->all; s < e->all + e->n; s++) {
-		const struct effective_setting *use = is_local(s->value) ? NULL : find_use(e, s);
-		const char *host;
-
-		if (!use || route_value(e, use, "nodes"))
-			continue;
-		host = route_value(e, use, "host");
-		if (n++ == 0)
-			puts("But it connects to these servers itself, so their sites become "
-			     "public if it can reach\n"
-			     "them, as over a VPN. To prevent that, give a site `allow` before the "
-			     "other machine joins:");
-		printf("  - %s (%s)\n", host ? host : "*", s->value);
-	}
+	local_sites_print_hosts(stdout,
+		"A public machine cannot join yet. " LOCAL_SITES_PRIVATE_ADVICE,
+		t->fields[TOKEN_PRIVATE_HOSTS]);
 }
 
 /* Tests whether the listener that has `s` binds more than private addresses. */
@@ -163,30 +152,47 @@ static const char *host_of(const struct effective *e, const struct effective_set
 		       : NULL;
 }
 
+static void put_host(struct token *t, enum token_field field, const char *host)
+{
+	if (host[0] && !host[strspn(host, TOKEN_HOST_CHARACTERS)])
+		cluster_files_add_address(
+			t, field, strlen(t->fields[field]) > HOSTS_BYTES ? "..." : host);
+}
+
+/* Returns the host of a route without `nodes` and `allow` that has `s` as a server beyond loopback, or NULL. */
+static const char *host_of_remote_server(
+	const struct effective *e, const struct effective_setting *s)
+{
+	const struct effective_setting *use = is_local(s->value) ? NULL : find_use(e, s);
+	const char *host = use ? route_value(e, use, "host") : NULL;
+
+	if (!use || route_value(e, use, "nodes") || route_value(e, use, "allow") ||
+		value_in(e, use, 1, "allow") || !has_visitors(e, use))
+		return NULL;
+	return host ? host : "*";
+}
+
 void local_sites_put_hosts(const struct effective *e, struct token *t)
 {
-	bool has_more = false;
-
-	for (const struct effective_setting *s = e->all; s < e->all + e->n && !has_more; s++) {
+	for (const struct effective_setting *s = e->all; s < e->all + e->n; s++) {
 		const char *host = host_of(e, s);
 
-		if (!host || !host[0] || host[strspn(host, TOKEN_HOST_CHARACTERS)] ||
-			!has_visitors(e, s))
-			continue;
-		has_more = strlen(t->fields[TOKEN_HOSTS]) > HOSTS_BYTES;
-		cluster_files_add_address(t, TOKEN_HOSTS, has_more ? "..." : host);
+		if (host && !text_ends(t->fields[TOKEN_HOSTS], "...") && has_visitors(e, s))
+			put_host(t, TOKEN_HOSTS, host);
+		if (!t->fields[TOKEN_PUBLIC][0] && (host = host_of_remote_server(e, s)))
+			put_host(t, TOKEN_PRIVATE_HOSTS, host);
 	}
 }
 
-void local_sites_print_hosts(const char *title, const struct token *t)
+void local_sites_print_hosts(FILE *out, const char *title, const char *hosts)
 {
-	const char *p = t->fields[TOKEN_HOSTS];
 	char host[256];
 
-	if (p[0])
-		puts(title);
-	for (int n; sscanf(p, "%255s%n", host, &n) == 1; p += n)
-		printf("  - %s\n", strcmp(host, "...") == 0
-					   ? "and more; \"aegisctl show routes\" lists them all"
-					   : host);
+	if (hosts[0])
+		fprintf(out, "%s\n", title);
+	for (int n; sscanf(hosts, "%255s%n", host, &n) == 1; hosts += n)
+		fprintf(out, "  - %s\n",
+			strcmp(host, "...") == 0
+				? "and more; \"aegisctl show routes\" lists them all"
+				: host);
 }

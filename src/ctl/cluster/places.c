@@ -114,6 +114,18 @@ void places_read_hosts(const char *file, struct token *t)
 	arena_free(a);
 }
 
+bool places_may_join(const struct token *t)
+{
+	if (!t->fields[TOKEN_PUBLIC][0] || !t->fields[TOKEN_SHARED][0] ||
+		!t->fields[TOKEN_PRIVATE_HOSTS][0])
+		return true;
+	local_sites_print_hosts(stderr,
+		"aegisctl: this machine is public, so nothing was "
+		"written. " LOCAL_SITES_PRIVATE_ADVICE,
+		t->fields[TOKEN_PRIVATE_HOSTS]);
+	return false;
+}
+
 /* --- messages --- */
 
 static const char data_warning[] = "An application that keeps data on its machine needs `nodes` in "
@@ -140,9 +152,10 @@ void places_print_init(const struct token *t, const char *dir)
 
 	print_finding(t);
 	if (t->fields[TOKEN_PUBLIC][0]) {
-		local_sites_print_hosts("These hosts become reachable through the other machine, "
-					"if that is public too:",
-			t);
+		local_sites_print_hosts(stdout,
+			"These hosts become reachable through the other machine, if that is public "
+			"too:",
+			t->fields[TOKEN_HOSTS]);
 		puts(data_warning);
 	} else if (find_route(t, &peer, &own) && !addr_is_public(&peer)) {
 		printf("The other machine must reach it at %s. To use a VPN's address instead, "
@@ -162,15 +175,17 @@ void places_print_join(const struct token *t, const char *dir, const char *file)
 	struct addr peer;
 
 	print_finding(t);
-	local_sites_print_hosts("When it made the token, the other machine had these hosts:", t);
+	local_sites_print_hosts(stdout,
+		"When it made the token, the other machine had these hosts:",
+		t->fields[TOKEN_HOSTS]);
 	if (t->fields[TOKEN_PUBLIC][0]) {
 		puts("They become reachable through either machine. If the other one is not "
 		     "public, only the\n"
 		     "sites that name it in `nodes` are forwarded there.");
 		places_read_hosts(file, &own);
-		local_sites_print_hosts(
+		local_sites_print_hosts(stdout,
 			"These hosts of this machine become reachable through a public one too:",
-			&own);
+			own.fields[TOKEN_HOSTS]);
 		puts(data_warning);
 	}
 	if (is_behind_nat(t, &peer) && !find_public(t, peer.family, &peer))

@@ -19,6 +19,9 @@ bool places_use_public(struct token *t);
 /* Fills TOKEN_HOSTS from a configuration file, or leaves it empty if that does not load. */
 void places_read_hosts(const char *file, struct token *t);
 
+/* Refuses, with an error, to give a public machine sites that a private one serves from its network. */
+bool places_may_join(const struct token *t);
+
 /* Print what this machine's addresses mean for its sites. `file` is the node's own. */
 void places_print_init(const struct token *t, const char *dir);
 void places_print_join(const struct token *t, const char *dir, const char *file);

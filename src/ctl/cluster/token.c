@@ -86,7 +86,7 @@ static bool is_valid_field(enum token_field field, const char *text)
 
 	if (field == TOKEN_PROFILE)
 		return strlen(text) < 16 && !text[strspn(text, "abcdefghijklmnopqrstuvwxyz")];
-	if (field == TOKEN_HOSTS)
+	if (field == TOKEN_HOSTS || field == TOKEN_PRIVATE_HOSTS)
 		return !text[strspn(text, TOKEN_HOST_CHARACTERS " ")];
 	if (!text[0])
 		return field != TOKEN_PEERS && field != TOKEN_KEYS;

@@ -13,15 +13,16 @@
 #include "seal/ring.h"
 
 enum token_field {
-	TOKEN_PEERS,	 /* IP addresses, separated by spaces */
-	TOKEN_VIPS,	 /* likewise, with prefix lengths; "" for a backend node */
-	TOKEN_KEYS,	 /* the text of cluster.key, and the admin keys: admin_list.h */
-	TOKEN_TLS_KEYS,	 /* the text of tls.key; "" for a balancer */
-	TOKEN_PROFILE,	 /* cluster.profile, or "" */
-	TOKEN_SHARED,	 /* the name of the node's shared configuration, or "" */
-	TOKEN_ADMIN_KEY, /* the text of admin.key, or "" */
-	TOKEN_LAYOUT,	 /* TOKEN_PLACES, or "" */
-	TOKEN_HOSTS,	 /* the cluster's host names, only for display; "..." stands for more */
+	TOKEN_PEERS,	     /* IP addresses, separated by spaces */
+	TOKEN_VIPS,	     /* likewise, with prefix lengths; "" for a backend node */
+	TOKEN_KEYS,	     /* the text of cluster.key, and the admin keys: admin_list.h */
+	TOKEN_TLS_KEYS,	     /* the text of tls.key; "" for a balancer */
+	TOKEN_PROFILE,	     /* cluster.profile, or "" */
+	TOKEN_SHARED,	     /* the name of the node's shared configuration, or "" */
+	TOKEN_ADMIN_KEY,     /* the text of admin.key, or "" */
+	TOKEN_LAYOUT,	     /* TOKEN_PLACES, or "" */
+	TOKEN_HOSTS,	     /* the cluster's host names, only for display; "..." stands for more */
+	TOKEN_PRIVATE_HOSTS, /* those that a public machine must not get, in the same form */
 	TOKEN_FIELDS,
 	/* This node's own settings, which are never encoded. */
 	TOKEN_PUBLIC = TOKEN_FIELDS, /* cluster.public_addresses */
@@ -32,7 +33,7 @@ enum token_field {
 #define TOKEN_PLACES "places" /* the machines are in different places: places.h */
 #define TOKEN_HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.*:_-"
 
-enum { TOKEN_FIELD_SIZE = SEAL_FILE_MAX + 1, TOKEN_TEXT_SIZE = 13 * TOKEN_FIELD_SIZE };
+enum { TOKEN_FIELD_SIZE = SEAL_FILE_MAX + 1, TOKEN_TEXT_SIZE = 14 * TOKEN_FIELD_SIZE };
 
 enum { TOKEN_PORT = 7946 }; /* of every peer */
 

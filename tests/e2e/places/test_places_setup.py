@@ -62,7 +62,7 @@ def test_rented_machines_get_their_own_permanent_addresses_and_list_the_hosts(in
     assert tokens["backend"].startswith("aegislb2-") and set(join(first, tokens["backend"], "backend")) == CLASSIC
 
 
-def test_a_machine_at_home_stays_private_and_names_the_servers_that_the_other_can_reach(internet):
+def test_a_machine_at_home_stays_private_and_keeps_the_servers_of_its_network(internet):
     home, rented = internet.nodes
     internet.rent(rented, SECOND)
     internet.add_vpn()
@@ -70,11 +70,19 @@ def test_a_machine_at_home_stays_private_and_names_the_servers_that_the_other_ca
     printed = home.output(f"cat >{CONF}; {INIT} --address {VPN[home.name]}", configuration(site("www"), nas))
     assert set(settings(home)) == CLASSIC and settings(home)["profile"] == ["slow"]
     assert "no public IPv4 address" in printed and 'nodes = ["lb-01"]' in printed
-    assert re.search(r"become public(?s:.*)`allow`.*\n  - nas.example.org \(10.10.10.10:5000\)\n\n", printed)
+    assert re.search(r"cannot join yet(?s:.*)`allow`.*\n.*\n  - nas.example.org\n\n", printed)
     again = home.output("aegisctl cluster token --admin")
     assert only_token(again) == only_token(printed) and "was edited" not in again
+    before = rented.output(SNAPSHOT)
+    refusal = rented.output(f"! aegisctl cluster join --no-check {only_token(printed)} 2>&1")
+    assert refusal.endswith(":\n  - nas.example.org\n") and rented.output(SNAPSHOT) == before
+
+    home.start()
+    home.output("""aegisctl export | sed 's/servers = ."10.10/nodes = ["lb-01"]; &/' >/run/web.conf
+        aegisctl apply --yes /run/web.conf""")
+    token = only_token(home.output("aegisctl cluster token --admin"))
     for folder, options, public in ("a", "", SECOND), ("b", "--public-address 192.0.2.99", "192.0.2.99"):
-        written = join(rented, only_token(printed), folder, options)
+        written = join(rented, token, folder, options)
         assert written["public_addresses"][0] == public and written["peers"] == [VPN[home.name]]
         assert "advertise" not in written
 

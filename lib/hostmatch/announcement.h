@@ -26,6 +26,7 @@ enum announced_part {
 	ANNOUNCED_PART_PASSTHROUGH = 3, /* likewise */
 	ANNOUNCED_PART_CONDITIONS = 4,	/* config/routing/condition_wire.h */
 	ANNOUNCED_PART_AWAY = 5,	/* like ROUTES, for containers that are away */
+	ANNOUNCED_PART_PUBLIC = 6,	/* the binds at which visitors of a public address arrive */
 };
 
 enum { ANNOUNCED_PARTS_MAX = UINT16_MAX * ANNOUNCED_BIND_BYTES };

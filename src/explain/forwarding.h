@@ -12,7 +12,7 @@ struct forwarding_outlook {
 	bool is_refused;  /* a node that has the route is ruled out by the two configurations */
 };
 
-/* Considers a typical client: one that came through a balancer, or else to a VIP. `route` is the result
+/* Considers a typical client: one that came through a balancer, or else to a VIP or a public address. `route` is the result
  * of route_find(). Prints indented lines to `out`. Both `v` and `out` may be NULL. */
 struct forwarding_outlook explain_forwarding(const struct snapshot *v,
 	const struct config_listener *l, int route, const struct match_input *in, FILE *out);

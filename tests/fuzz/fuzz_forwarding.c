@@ -1,5 +1,5 @@
-/* runtime/forwarding: any announcement gives a table that can be searched. Without a balancer's routes
- * or a VIP, no client reaches another node. */
+/* runtime/forwarding: any announcement gives a table that can be searched. Without a balancer's routes,
+ * a VIP or a public address, no client reaches another node. */
 #include "base/bug.h"
 #include "runtime/forwarding/reach.h"
 
@@ -14,7 +14,7 @@ static void search(const struct forwarding *f, const struct forwarding_listener 
 		to < f->listeners + f->n_listeners; to++) {
 		bool reaches = forwarding_reach(f, &a, to, host, true) != FORWARDING_UNREACHABLE;
 
-		BUG_ON(reaches && !f->fronts && to->node->vips.n == 0);
+		BUG_ON(reaches && !f->fronts && to->node->vips.n + to->public_binds.n == 0);
 		BUG_ON(forwarding_may_reach(f, from, to, host) &&
 			!forwarding_are_siblings(f, from, to));
 	}

@@ -15,7 +15,7 @@ bool forwarding_has_nodes(const struct announced_route *r);
 bool forwarding_leaves_out(const struct announced_route *r, const char *node);
 
 /* Like forwarding_reach(), for a listener that has this node's route `r`. A node that the route lists needs
- * no common VIP or balancer, because this node's own file sends the clients there. */
+ * no common VIP, balancer or public port, because this node's own file sends the clients there. */
 enum forwarding_reach forwarding_reach_route(const struct forwarding *f,
 	const struct forwarding_arrival *a, const struct forwarding_listener *to, struct span host,
 	const struct config_route *r);

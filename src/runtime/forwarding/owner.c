@@ -244,7 +244,8 @@ bool forwarding_find_offer(const struct forwarding_search *s, const struct forwa
 			  : forwarding_reach(s->table, &r->arrival, l, r->own.in->host, false);
 	ret->why_void = NULL;
 	if (ret->reach == FORWARDING_UNREACHABLE)
-		ret->why_void = "no common VIP or balancer leads the client there";
+		ret->why_void = "no common VIP or balancer leads the client there, nor do "
+				"cluster.public_addresses on both nodes";
 	else if (ret->route->flags & ANNOUNCED_YIELDS)
 		ret->why_void =
 			"its container lacks the access rules that another node has for the host";

@@ -162,6 +162,40 @@ static bool shares_any_vip(const struct forwarding_listener *a, const struct for
 	return false;
 }
 
+/* --- by another public address --- */
+
+static bool has_public_port(const struct forwarding_listener *l, uint16_t port)
+{
+	for (size_t i = 0; i < l->public_binds.n; i++)
+		if (l->public_binds.all[i].port == port)
+			return true;
+	return false;
+}
+
+/* Tests whether DNS could as well have sent a visitor of this port to the other listener. The address
+ * family does not count, because most visitors have both. */
+static bool shares_public_port(
+	const struct forwarding_listener *from, const struct forwarding_listener *to, uint16_t port)
+{
+	return !forwarding_skips_lists(from, to) && has_public_port(from, port) &&
+	       has_public_port(to, port);
+}
+
+static bool shares_visitors(
+	const struct forwarding_listener *a, const struct forwarding_listener *b)
+{
+	for (size_t i = 0; i < a->public_binds.n; i++)
+		if (shares_public_port(a, b, a->public_binds.all[i].port))
+			return true;
+	return shares_any_vip(a, b);
+}
+
+static bool is_public_visitor(const struct forwarding_arrival *a)
+{
+	return !addr_is_loopback(&a->local) &&
+	       forwarding_binds_cover(a->listener->public_binds, &a->local);
+}
+
 enum forwarding_reach forwarding_reach(const struct forwarding *f,
 	const struct forwarding_arrival *a, const struct forwarding_listener *to, struct span host,
 	bool is_own_route)
@@ -185,9 +219,12 @@ enum forwarding_reach forwarding_reach(const struct forwarding *f,
 	reach = reach_by_failover(a->listener, to, &a->local);
 	/* A client of the node's own address already reaches this route here, so a node that shares
 	 * a VIP exposes nothing new by serving the same route. */
-	return reach == FORWARDING_UNREACHABLE && is_own_route
-		       ? reach_by_any_vip(a->listener, to, a->local.port)
-		       : reach;
+	if (reach == FORWARDING_UNREACHABLE && is_own_route)
+		reach = reach_by_any_vip(a->listener, to, a->local.port);
+	if (reach == FORWARDING_UNREACHABLE && (is_own_route || is_public_visitor(a)) &&
+		shares_public_port(a->listener, to, a->local.port))
+		return FORWARDING_REACHABLE;
+	return reach;
 }
 
 bool forwarding_is_barred(
@@ -218,7 +255,7 @@ bool forwarding_may_reach(const struct forwarding *f, const struct forwarding_li
 		if (!front->is_opaque && server_in(pool, from) && server_in(pool, to))
 			return true;
 	}
-	return shares_any_vip(from, to);
+	return shares_visitors(from, to);
 }
 
 bool forwarding_are_siblings(const struct forwarding *f, const struct forwarding_listener *a,
@@ -228,7 +265,7 @@ bool forwarding_are_siblings(const struct forwarding *f, const struct forwarding
 		for (size_t i = 0; i < front->n_pools; i++)
 			if (server_in(&front->pools[i], a) && server_in(&front->pools[i], b))
 				return true;
-	return shares_any_vip(a, b);
+	return shares_visitors(a, b);
 }
 
 struct forwarding_arrival forwarding_typical_arrival(
@@ -255,7 +292,9 @@ struct forwarding_arrival forwarding_typical_arrival(
 		a.local = own->node->vips.all[i / own->binds.n];
 		a.local.port = own->binds.all[i % own->binds.n].port;
 		if (forwarding_binds_cover(own->binds, &a.local))
-			break;
+			return a;
 	}
+	if (own->public_binds.n > 0)
+		a.local = own->public_binds.all[0];
 	return a;
 }

@@ -1,5 +1,5 @@
 /* The rule that keeps forwarding from exposing a host: a client's request goes only to a listener
- * that the client could reach with a new connection, or after a failover
+ * that the client could reach with a new connection, at another public address, or after a failover
  * (doc/threat-model.md#forwarded-requests). Thread-safe. */
 #ifndef RUNTIME_FORWARDING_REACH_H
 #define RUNTIME_FORWARDING_REACH_H
@@ -63,12 +63,13 @@ bool forwarding_is_barred(
 bool forwarding_may_reach(const struct forwarding *f, const struct forwarding_listener *from,
 	const struct forwarding_listener *to, struct span host);
 
-/* Tests whether two listeners are servers of one backend of a balancer, or share a VIP and a port. */
+/* Tests whether two listeners are servers of one backend of a balancer, or share a VIP and a port, or
+ * accept the visitors of public addresses on the same port. */
 bool forwarding_are_siblings(const struct forwarding *f, const struct forwarding_listener *a,
 	const struct forwarding_listener *b);
 
 /* Describes a typical client of a listener, for explanations: one that came through a balancer with
- * this SNI name, or else one that connected to a VIP. */
+ * this SNI name, or else one that connected to a VIP, or else to a public address. */
 struct forwarding_arrival forwarding_typical_arrival(
 	const struct forwarding *f, const struct forwarding_listener *own, struct span sni);
 

@@ -142,6 +142,8 @@ static void add_listener(
 		.is_inner = !r.failed,
 		.outer_access = r.failed ? 0 : outer_access,
 		.binds = read_addrs(b->arena, r.failed ? l->binds : outer, ANNOUNCED_BIND_BYTES),
+		.public_binds = read_addrs(b->arena, announcement_part(l, ANNOUNCED_PART_PUBLIC),
+			ANNOUNCED_BIND_BYTES),
 		.routes = read_route_table(b, announcement_part(l, ANNOUNCED_PART_ROUTES)),
 		.away = route_table_new(b->arena, announcement_part(l, ANNOUNCED_PART_AWAY))};
 	f->n_listeners++;

@@ -61,6 +61,9 @@ struct forwarding_listener {
 	bool is_inner;
 	uint64_t outer_access;
 	struct forwarding_addrs binds;
+	/* Where the visitors of the node's cluster.public_addresses arrive. A wildcard stands for any
+	 * address but loopback. */
+	struct forwarding_addrs public_binds;
 	const struct route_table *routes;
 	const struct route_table *away; /* the routes of absent containers; may be NULL */
 };

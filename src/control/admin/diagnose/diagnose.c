@@ -590,6 +590,8 @@ static bool diagnose_name(struct command *cmd, struct diagnosis *d)
 {
 	const struct config *c = cmd->deps->process->config;
 	bool served = false, shows_tcp = diagnose_has_only_plain_tcp(c);
+	bool has_any_visitor =
+		c->cluster.n_vips + c->cluster.n_public_addresses + c->anycast.n_addresses > 0;
 
 	for (size_t i = 0; i < c->n_listeners; i++) {
 		const struct config_listener *l = &c->listeners[i];
@@ -606,8 +608,7 @@ static bool diagnose_name(struct command *cmd, struct diagnosis *d)
 		return served || shows_tcp;
 	/* Balancers may send a backend node only the hosts that it serves. */
 	if (!served && !shows_tcp && c->n_listeners > 0)
-		textbuf_fmt(c->cluster.n_vips > 0 || c->anycast.n_addresses > 0 ? finding(d)
-										: remark(d),
+		textbuf_fmt(has_any_visitor ? finding(d) : remark(d),
 			"only other nodes have a route for it, so clients that reach %s fail: add "
 			"it to %s too, then `reload`\n",
 			c->node, c->file);

@@ -219,9 +219,14 @@ static const char *holder_of(struct command *cmd, const struct addr *a)
 		return "loopback";
 	if (addr_is_local(a))
 		return "this node";
-	for (size_t i = 0; i < cluster_members(cl); i++)
-		if (addr_ip_eq(a, &cluster_member_at(cl, i)->addr))
-			return cluster_member_at(cl, i)->name;
+	for (size_t i = 0; i < cluster_members(cl); i++) {
+		const struct cluster_member *m = cluster_member_at(cl, i);
+
+		if (addr_ip_among(a, m->public_addresses.all, m->public_addresses.n))
+			return m->self ? "this node" : m->name;
+		if (addr_ip_eq(a, &m->addr))
+			return m->name;
+	}
 	return NULL;
 }
 

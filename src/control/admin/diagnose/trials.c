@@ -10,6 +10,8 @@
 #include "control/monitoring/failures/advice.h"
 #include "control/monitoring/stats/status.h"
 #include "explain/forwarding.h"
+#include "net/local_addr.h"
+#include "runtime/forwarding/reach.h"
 #include "runtime/local_hosts.h"
 
 #include <stdlib.h>
@@ -293,6 +295,18 @@ static bool find_vip(struct vip *vip, const struct config_listener *l, struct tr
 	return false;
 }
 
+/* Finds the local address at which the visitors of a public address arrive, if they are forwarded. */
+static bool find_public(struct command *cmd, const struct config_listener *l, struct trial *t)
+{
+	const struct forwarding *f = forwarding_of(servers_snapshot(cmd->deps->servers));
+	const struct forwarding_listener *own = f ? forwarding_own_listener(f, l->name) : NULL;
+
+	if (!t->is_forwarded || !own || own->public_binds.n == 0)
+		return false;
+	t->to = own->public_binds.all[0];
+	return addr_is_local(&t->to);
+}
+
 static bool is_listening(const struct generation *g, const struct config_listener *l)
 {
 	for (size_t i = 0; i < g->n_sockets; i++)
@@ -333,7 +347,7 @@ static void try_listener(
 	}
 	if (!t.is_forwarded && test_request_listener_address(l, &t.to))
 		start_trial(cmd, d, l, &t);
-	if (find_vip(cmd->deps->vip, l, &t))
+	if (find_vip(cmd->deps->vip, l, &t) || find_public(cmd, l, &t))
 		start_trial(cmd, d, l, &t);
 }
 

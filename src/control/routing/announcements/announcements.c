@@ -341,7 +341,9 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	differences_update(&s->differences, s, qsbr_read(s->deps.snapshots), has_changed);
 	s->not_before = mono_add_ms(mono_now(), pause_ms);
 	evtimer_del(s->timer); /* the directory's own snapshot needs no update */
-	if (s->is_stale && cluster_enabled(s->deps.cluster))
+	/* The public binds depend on the machine's addresses and routes, which change without notice. */
+	if ((s->is_stale && cluster_enabled(s->deps.cluster)) ||
+		s->deps.process->config->cluster.n_public_addresses > 0)
 		timer_add_ms(s->timer, EXPIRY_S / 4 * 1000);
 	if (has_changed && s->deps.changed)
 		s->deps.changed(s->deps.arg);
@@ -424,6 +426,7 @@ void announcements_report_problems(
 			"the list of hosts exceeds 2 MiB, so balancers send every name to this "
 			"node");
 	announcements_report_forwarding(s, v, list);
+	announcements_report_spread(s, v, list);
 	if (s->lacks_tags)
 		problems_add(list, &problem_hosts_unrouted, "cluster",
 			"more than %d TLS listeners announce hosts: the others get every name",

@@ -169,6 +169,7 @@ struct description {
 	const struct announcements_deps *deps;
 	bool has_parts;
 	const struct protected_routes *claims;
+	const struct public_ips *public_ips;
 };
 
 /* Tests whether the route is discovered, and must not take its host and path. */
@@ -350,7 +351,7 @@ static void put_away_routes(struct description *d)
 			span_of(d->routes.start, wire_written(&d->routes)));
 }
 
-static void put_bind(struct wire_writer *w, const struct addr *a, uint16_t port)
+void announcements_put_bind(struct wire_writer *w, const struct addr *a, uint16_t port)
 {
 	uint8_t ip[16];
 
@@ -370,8 +371,8 @@ static void put_binds(struct description *d)
 		if (a->family == AF_UNIX)
 			continue;
 		if (addr_ip_eq(a, &c->bind) && !addr_ip_eq(a, &c->advertise))
-			put_bind(&d->hosts, &c->advertise, a->port);
-		put_bind(&d->hosts, a, a->port);
+			announcements_put_bind(&d->hosts, &c->advertise, a->port);
+		announcements_put_bind(&d->hosts, a, a->port);
 	}
 }
 
@@ -403,6 +404,9 @@ static void put_listener(
 	if (d->has_parts)
 		announcements_put_forwarding(
 			d->deps, l, wire_write(d->routes.start, ANNOUNCED_PARTS_MAX), &d->parts);
+	if (d->has_parts)
+		announcements_put_public_binds(d->public_ips, l->outer ? l->outer : l,
+			wire_write(d->routes.start, ANNOUNCED_PARTS_MAX), &d->parts);
 	out.parts = span_of(d->parts.start, wire_written(&d->parts));
 	w->failed |= d->hosts.failed || d->routes.failed || d->parts.failed;
 	announcement_put_listener(w, &out);
@@ -413,6 +417,7 @@ void announcements_describe(
 {
 	const struct announcements_deps *deps = &s->deps;
 	const struct config *c = deps->process->config;
+	const struct public_ips public_ips = announcements_find_public_ips(&c->cluster);
 	uint8_t *scratch = malloc(DOCUMENT_BLOB_MAX + 2 * ANNOUNCED_PARTS_MAX);
 
 	w->failed |= !scratch;
@@ -421,6 +426,7 @@ void announcements_describe(
 		put_listener(&(struct description){.servers = deps->servers,
 				     .deps = deps,
 				     .claims = protected_by_members(s->protected),
+				     .public_ips = &public_ips,
 				     .has_parts = detail == ANNOUNCEMENTS_ROUTES,
 				     .listener = &c->listeners[i],
 				     .certs = deps->certs_of(deps->arg, i),

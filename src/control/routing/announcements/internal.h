@@ -49,6 +49,22 @@ struct span announcements_of(const struct announcements *s, const struct cluster
 void announcements_put_forwarding(const struct announcements_deps *deps,
 	const struct config_listener *l, struct wire_writer scratch, struct wire_writer *parts);
 
+/* Writes an address and a port in ANNOUNCED_BIND_BYTES. */
+void announcements_put_bind(struct wire_writer *w, const struct addr *a, uint16_t port);
+
+/* The addresses at which the visitors of cluster.public_addresses arrive. Those that the machine has come first. */
+struct public_ips {
+	struct addr all[2 * CONFIG_PUBLIC_ADDRESSES_MAX];
+	size_t n;
+	bool is_translated; /* the machine lacks a public address, as behind NAT */
+};
+
+struct public_ips announcements_find_public_ips(const struct config_cluster *c);
+
+/* Adds the part with those that a listener accepts, if there are any. `scratch` is overwritten. */
+void announcements_put_public_binds(const struct public_ips *ips, const struct config_listener *l,
+	struct wire_writer scratch, struct wire_writer *parts);
+
 /* Describes a member for announcements_build_forwarding(). */
 struct forwarding_member announcements_forwarding_member(const struct announcements *s,
 	const struct cluster_member *m, struct span addresses, struct span announcement);
@@ -59,6 +75,9 @@ const struct forwarding *announcements_build_forwarding(
 	const struct announcements *s, struct arena *a, struct forwarding_member *all, size_t n);
 
 void announcements_report_forwarding(
+	const struct announcements *s, const struct snapshot *v, struct problems *list);
+
+void announcements_report_spread(
 	const struct announcements *s, const struct snapshot *v, struct problems *list);
 
 static inline bool announcements_terminates(const struct announced_listener *l)

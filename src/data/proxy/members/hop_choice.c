@@ -66,8 +66,8 @@ static struct forwarding_arrival arrival_of(
 	a.peer = a.is_relayed ? c->via : c->client;
 	a.local = a.destination = c->local;
 	/* A PROXY header has replaced c->local, so only the socket shows whether the peer used a
-	 * VIP. The clients of an inner listener have used the address of the outer one. */
-	if (a.is_relayed && own && !own->is_inner && own->node->vips.n > 0 &&
+	 * VIP or a public address. The clients of an inner listener have used the address of the outer one. */
+	if (a.is_relayed && own && !own->is_inner && own->node->vips.n + own->public_binds.n > 0 &&
 		c->ops->socket(c, &a.local) < 0)
 		a.local = (struct addr){.family = AF_UNSPEC};
 	return a;

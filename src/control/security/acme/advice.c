@@ -4,6 +4,7 @@
 #include "control/security/acme/advice.h"
 
 #include "config/advice/advice.h"
+#include "control/cluster/cluster.h"
 #include "net/local_addr.h"
 #include "wording/acme_errors.h"
 
@@ -143,21 +144,54 @@ static unsigned challenge_port(const struct config *c)
 	return c->acme.challenge == ACME_HTTP_01 ? 80 : 443;
 }
 
-static void advise_on_address(
-	const struct config *c, const char *name, const char *detail, char ret[ACME_ADVICE_SIZE])
+/* Returns the member that has this public address, or NULL. */
+static const struct cluster_member *member_at(struct cluster *cl, const struct addr *a)
+{
+	for (size_t i = 0; i < cluster_members(cl); i++) {
+		const struct cluster_member *m = cluster_member_at(cl, i);
+
+		if (addr_ip_among(a, m->public_addresses.all, m->public_addresses.n))
+			return m;
+	}
+	return NULL;
+}
+
+static void advise_on_member(const struct config *c, const struct cluster_member *m,
+	const char *address, char ret[ACME_ADVICE_SIZE])
+{
+	if (cluster_is_live(m))
+		snprintf(ret, ACME_ADVICE_SIZE,
+			"the CA's request to member %s (%s) failed: if that node was down, run "
+			"`renew`; otherwise check that it has the acme group, listens on port %u, "
+			"and opens it in its firewall, which admits everyone to that port",
+			m->name, address, challenge_port(c));
+	else
+		snprintf(ret, ACME_ADVICE_SIZE,
+			"DNS still leads to member %s (%s), which is down: start it or remove its "
+			"DNS records, as dns_failover does, and run `renew`; or use "
+			"acme.challenge = \"dns-01\"",
+			m->name, address);
+}
+
+static void advise_on_address(const struct config *c, struct cluster *cl, const char *name,
+	const char *detail, char ret[ACME_ADVICE_SIZE])
 {
 	static const char *const responded[] = {
 		"Invalid response from", "HTTP/2 over HTTP", "remote error: tls", NULL};
 	unsigned port = challenge_port(c);
 	char text[ADDR_TEXT_MAX];
 	struct addr tried;
+	bool has_address = find_address(detail, &tried);
+	const struct cluster_member *m = has_address ? member_at(cl, &tried) : NULL;
 
-	if (!find_address(detail, &tried))
+	if (m && !m->self)
+		advise_on_member(c, m, addr_format_ip(&tried, text), ret);
+	else if (!has_address)
 		snprintf(ret, ACME_ADVICE_SIZE,
 			"the CA did not reach this node: point the DNS records (A and AAAA) of %s "
 			"to this node's public address, and open port %u to everyone",
 			name, port);
-	else if (!addr_is_local(&tried) && !config_is_shared_ip(c, &tried))
+	else if (!m && !addr_is_local(&tried) && !config_is_shared_ip(c, &tried))
 		snprintf(ret, ACME_ADVICE_SIZE,
 			"the DNS record of %s points to %s, which is not an address of this node: "
 			"correct the %s record, or forward port %u from there",
@@ -183,8 +217,8 @@ static void advise_on_address(
 }
 
 /* Boulder reports a secondary validation only after the one from its main location has passed. */
-static bool advise_on_validation(
-	const struct config *c, const char *name, const char *detail, char ret[ACME_ADVICE_SIZE])
+static bool advise_on_validation(const struct config *c, struct cluster *cl, const char *name,
+	const char *detail, char ret[ACME_ADVICE_SIZE])
 {
 	static const char *const unresolved[] = {
 		"NXDOMAIN", "no valid A", "could not resolve", "no such host", NULL};
@@ -211,7 +245,7 @@ static bool advise_on_validation(
 	else if (mentions(detail, other_cause))
 		return false;
 	else if (!apply_rules(response_rules, detail, ret))
-		advise_on_address(c, name, detail, ret);
+		advise_on_address(c, cl, name, detail, ret);
 	return true;
 }
 
@@ -235,7 +269,8 @@ static bool advise_on_private_name(const struct acme_status *s, char ret[ACME_AD
 	return false;
 }
 
-bool acme_advise(const struct config *c, const struct acme_status *s, char ret[ACME_ADVICE_SIZE])
+bool acme_advise(const struct config *c, struct cluster *cl, const struct acme_status *s,
+	char ret[ACME_ADVICE_SIZE])
 {
 	static const char *const from_ca[] = {ACME_ERROR_STATUS, ACME_ERROR_ORDER ": ", NULL};
 	const char *name = NULL, *detail = validation_detail(s, &name);
@@ -245,6 +280,6 @@ bool acme_advise(const struct config *c, const struct acme_status *s, char ret[A
 	if (apply_rules(general_rules, s->error, ret))
 		return true;
 	if (detail)
-		return advise_on_validation(c, name, detail, ret);
+		return advise_on_validation(c, cl, name, detail, ret);
 	return advise_on_private_name(s, ret) || apply_rules(order_rules, s->error, ret);
 }

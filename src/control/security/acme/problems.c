@@ -21,7 +21,7 @@ static void report_error(const struct acme *a, const struct acme_status *s, stru
 	/* status_update_alerts() raises the alert, after a delay that depends on the lifetime. */
 	char advice[ACME_ADVICE_SIZE];
 
-	if (!list->for_alerts && acme_advise(a->deps.process->config, s, advice))
+	if (!list->for_alerts && acme_advise(a->deps.process->config, a->deps.cluster, s, advice))
 		problems_add(list, &problem_renewal_failing, s->names[0],
 			"the certificate order failed: %s. The CA's error: %s", advice, s->error);
 	else

@@ -65,6 +65,9 @@
 #define FAILURE_KEY_LABELS "labels"
 #define FAILURE_KEY_REWRITE "rewrite"
 
+/* The key of a request that needed a member which was down or unreachable. failure.detail is its name. */
+#define FAILURE_KEY_MEMBER "cluster.forward"
+
 /* What the node knows beyond the cause. It selects more exact advice. Nodes exchange the names. */
 struct failure_clue {
 	char name[16]; /* CLUE_*, or "" */

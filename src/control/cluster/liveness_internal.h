@@ -15,8 +15,9 @@
  * processes. */
 enum { LIVENESS_INCOMING_MAX = 32 };
 
-/* Further connections per address that have just arrived, and may be about to forward requests. */
-enum { LIVENESS_NEW_MAX = 512, LIVENESS_NEW_MS = 2000 };
+/* Further connections per address that have just arrived, and may be about to forward requests. A gap
+ * in the link delays their first bytes, and they must not evict the liveness connection meanwhile. */
+enum { LIVENESS_NEW_MAX = 512, LIVENESS_NEW_MS = 10000 };
 
 struct liveness;
 

@@ -150,7 +150,8 @@ struct http_exchange {
 	struct http_buffer *received; /* the request head, while it may be routed again */
 	struct proxy_hop *hop;	      /* private to proxy/; NULL: no member has been tried */
 	uint64_t peer_node;	      /* the member that gets the request or has sent it; 0: none */
-	bool is_forwardable;	      /* a member may get it after a failed attempt */
+	uint64_t lost_node; /* a member that it needed, and that was down or unreachable; 0: none */
+	bool is_forwardable;	 /* a member may get it after a failed attempt */
 	bool is_unavailable;	 /* its route is closed, or only on members that cannot serve it */
 	bool retires_on_failure; /* the balancers would send a new connection to another node */
 	uint8_t deliveries;	 /* how often a server of any node has got the request and failed */

@@ -7,6 +7,7 @@
 #include "files/causes.h"
 #include "http/status.h"
 #include "runtime/access/added.h"
+#include "runtime/forwarding/table.h"
 
 #include <stdio.h>
 
@@ -189,6 +190,19 @@ static void describe_folder(const struct http_exchange *x, struct failure_facts 
 	}
 }
 
+/* A server of this node that has failed the request is the better explanation. */
+static void describe_member(const struct http_exchange *x, struct failure_facts *facts)
+{
+	const struct forwarding_node *member =
+		forwarding_node(forwarding_of(loop_snapshot(x->conn->loop)), x->lost_node);
+
+	if (!member || (x->reason != END_NO_SERVER && x->peer_node != x->lost_node))
+		return;
+	facts->key = FAILURE_KEY_MEMBER;
+	facts->key_ms = 0;
+	facts->detail = member->name;
+}
+
 /* A login service that fails gets one alert, however many sites use it. */
 static uint32_t blamed_backend(const struct http_exchange *x, const struct config_route *route)
 {
@@ -244,6 +258,8 @@ void http_failure_of_exchange(struct http_exchange *x)
 	facts.peer = &x->conn->client;
 	facts.forwarding_header = x->is_request ? forwarding_header(&x->head) : NULL;
 	find_key(x, &facts);
+	if (x->lost_node)
+		describe_member(x, &facts);
 	if (is_refused_by_other_route(x) && x->added_for == ADDED_FOR_SPELLING)
 		describe_spelling(x, &facts, url, sizeof(url));
 	else if (is_refused_by_other_route(x) && http_chain_lender(x))

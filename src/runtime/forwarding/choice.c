@@ -201,6 +201,7 @@ static void add_candidate(const struct forwarding_search *s, const struct forwar
 		if (!r->own.route && forwarding_rank(possible) < c.rank)
 			c.rank = forwarding_rank(possible);
 	}
+	c.n_usable = best->n_usable += c.is_usable;
 	if (!best->to || score_of(r, &c) > score_of(r, best))
 		*best = c;
 }
@@ -230,6 +231,9 @@ static struct forwarding_choice choose(struct forwarding_search *s)
 			why = "another node has a more specific route";
 		why = why ? why : why_forbidden(s, l, &offer);
 		is_allowed |= !why; /* by the configurations, even if the node is down now */
+		if (!why && !l->node->is_live && !forwarding_is_left_out(s, l->node) &&
+			!forwarding_leaves_out(offer.route, l->node->name))
+			best.down = l->node->id;
 		if (offer.reach == FORWARDING_DRAINED && is_sticky(r, l->node->id))
 			offer.reach = FORWARDING_REACHABLE;
 		why = why ? why : forwarding_why_unavailable(l->node, offer.reach);

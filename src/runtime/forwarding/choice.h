@@ -44,7 +44,8 @@ struct forwarding_choice {
 	bool is_foreign;     /* the request belongs to a route that only other nodes have */
 	bool is_left_out;    /* this node has the route, but is not in its `nodes` */
 	bool is_forbidden; /* it is foreign, and access rules or `forward` rule out all of those nodes */
-	unsigned n_candidates;
+	unsigned n_candidates, n_usable;
+	uint64_t down; /* a node that could get the request if it were not down; 0: none */
 };
 
 /* Chooses among the listeners that have the request's route (owner.h) and may serve it. Prefers the node

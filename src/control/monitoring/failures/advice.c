@@ -239,8 +239,14 @@ static const struct cause_advice *advice_of(const struct failure *f)
 		"a page asked for <names>, which <key> does not allow, so the browser blocks its "
 		"request",
 		"if your pages need that, add <names> to <key>"};
+	static const struct cause_advice lost_member = {BLAME_NODE, NULL,
+		"the request had to be forwarded to <member>, which was down or did not respond",
+		"see `show cluster`; check that the member runs, the network between the two "
+		"nodes, and that firewalls admit the cluster port for TCP and UDP"};
 	enum end_reason reason = failure_reason(f);
 
+	if (strcmp(f->key, FAILURE_KEY_MEMBER) == 0)
+		return &lost_member;
 	if (access_advice(f))
 		return access_advice(f);
 	if (failure_is_preflight(f))
@@ -317,6 +323,8 @@ static void write_member(const struct failure *f, struct span name, struct textb
 		textbuf_str(out, f->detail);
 	else if (span_eq(name, span_str("names"))) /* a long row arrives without its detail */
 		textbuf_str(out, f->detail[0] ? f->detail : "a name");
+	else if (span_eq(name, span_str("member")))
+		textbuf_fmt(out, f->detail[0] ? "member %s" : "another member%s", f->detail);
 	else if (span_eq(name, span_str("path")))
 		textbuf_str(out, f->detail[0] ? f->detail : "/...");
 	else if (span_eq(name, span_str("header")))

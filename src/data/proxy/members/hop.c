@@ -30,6 +30,10 @@ enum {
 	WAITING_TICK_MS = 1000,
 	RUNNING_TICK_MS = 5000,
 	CONNECT_MS = 2000, /* if the listener has no connect timeout */
+	/* The wait for a gap in the link. TCP's backoff stretches 2 s to 3 s, and with further lost packets
+	 * to 7 and 15 s. */
+	PATIENCE_MS = 20000,
+	CONNECTING_TICK_MS = 250, /* how often such a request checks that its member is alive */
 };
 
 _Static_assert(
@@ -59,6 +63,7 @@ struct proxy_hop {
 	bool member_may_wait; /* the current member has restart_wait for the route */
 	bool waits;	      /* it has been told to keep the request during a restart */
 	bool is_waiting;      /* it had no usable server, or has not responded for a while */
+	bool is_needed;	      /* see struct hop_choice */
 	uint8_t n_waits;
 	uint64_t fallback; /* the last member with restart_wait that has declined; 0: none */
 	bool is_parked;
@@ -187,6 +192,7 @@ void hop_note_counted(struct http_exchange *x, struct span id)
 
 void hop_note_response(struct http_exchange *x)
 {
+	x->lost_node = 0;
 	if (x->proxy->is_hop)
 		counter_add(&x->conn->loop->counters->forwarded_out, 1);
 	/* A 429 may come from the member's connection limits. If the connection then counted as
@@ -210,46 +216,67 @@ static uint64_t connect_ms(const struct http_exchange *x)
 	return ms > 0 ? ms : CONNECT_MS;
 }
 
+static bool is_connected(const struct http_exchange *x)
+{
+	return x->proxy->upstream && x->proxy->upstream->connected;
+}
+
+/* Tests whether the request outwaits a gap in the link, because it cannot go elsewhere without harm. */
+static bool is_patient(const struct http_exchange *x)
+{
+	if (!x->hop || !hop_expects_gaps(loop_snapshot(x->conn->loop)->config))
+		return false;
+	return x->hop->is_needed ||
+	       (is_connected(x) && (!http_method_is_idempotent(x->request.method) ||
+					   x->deliveries >= x->hop->retries));
+}
+
+static bool is_overdue(const struct http_exchange *x)
+{
+	uint64_t ms = is_patient(x) && connect_ms(x) < PATIENCE_MS ? PATIENCE_MS : connect_ms(x);
+
+	return mono_reached(loop_now(x->conn->loop), mono_add_ms(x->proxy->sent_at, ms));
+}
+
 static uint64_t timeout_ms(const struct http_exchange *x)
 {
-	if (!x->proxy->upstream || !x->proxy->upstream->connected)
-		return connect_ms(x);
+	/* The timeout counts from x->active, which a check of the member does not advance. */
+	uint64_t checked_ms = mono_diff_us(x->active, x->proxy->checked_at) / 1000;
+
+	if (!is_connected(x))
+		return is_patient(x) ? checked_ms + CONNECTING_TICK_MS : connect_ms(x);
 	if (x->out && x->phase == HTTP_PHASE_TUNNEL)
 		return http_exchange_timeouts(x)->tunnel_ms;
 	if (x->out)
 		return http_exchange_timeouts(x)->silence_ms;
-	/* The timeout counts from x->active, which a check of the member does not advance. */
-	return mono_diff_us(x->active, x->proxy->checked_at) / 1000 +
-	       (x->status == 0 ? WAITING_TICK_MS : RUNNING_TICK_MS);
+	return checked_ms + (x->status == 0 ? WAITING_TICK_MS : RUNNING_TICK_MS);
 }
 
-/* Tests whether the member is dead, or its machine does not acknowledge a request head. A member that
- * has left finishes its requests, and then closes. */
+/* Tests whether the member is dead, accepts no connection, or does not acknowledge a request head. A member
+ * that has left finishes its requests, and then closes. */
 static bool is_lost(struct http_exchange *x)
 {
 	const struct forwarding_node *member = member_of(x);
 
+	if (!is_connected(x))
+		return !member || !member->is_live || !is_patient(x) || is_overdue(x);
 	if (member && member->is_dead)
 		return true;
-	return x->status == 0 && !http_exchange_has_read_body(x) && x->received &&
-	       mono_reached(
-		       loop_now(x->conn->loop), mono_add_ms(x->proxy->sent_at, connect_ms(x))) &&
+	return x->status == 0 && !http_exchange_has_read_body(x) && x->received && is_overdue(x) &&
 	       link_unacked(&x->proxy->upstream->link) > 0;
 }
 
 static bool time_out(struct http_exchange *x)
 {
-	bool is_connected = x->proxy->upstream && x->proxy->upstream->connected;
-	const struct link *link = is_connected ? &x->proxy->upstream->link : NULL;
-
-	if (link && x->out) /* the client has stopped reading */
+	if (is_connected(x) && x->out) /* the client has stopped reading */
 		return false;
-	if (link && !is_lost(x)) {
+	if (!is_lost(x)) {
 		x->proxy->checked_at = loop_now(x->conn->loop);
-		if (x->hop)
+		if (x->hop && is_connected(x))
 			x->hop->is_waiting = x->hop->waits;
 		return true;
 	}
+	x->lost_node = x->peer_node;
 	if (x->status != 0)
 		return false;
 	hop_failed(x, ETIMEDOUT);
@@ -366,6 +393,7 @@ static void start(struct http_exchange *x, const struct match_input *in,
 	x->hop->retries = choice->retries;
 	x->hop->member_may_wait = m->may_wait;
 	x->hop->waits = choice->waits;
+	x->hop->is_needed = choice->is_needed;
 	x->hop->is_waiting = choice->waits && !m->is_usable;
 	x->hop->n_waits += choice->waits;
 	header = write_header(x, m, buffer);
@@ -450,6 +478,8 @@ static __attribute__((noinline)) enum http_diversion divert(
 
 	if (m->is_forbidden)
 		return HTTP_FORBIDDEN;
+	if (!m->to && m->down && (m->is_foreign || m->is_left_out))
+		x->lost_node = m->down;
 	if (!m->to ||
 		!(m->is_foreign || m->is_left_out || m->is_sticky || choice.waits ||
 			(m->is_usable && !is_usable)) ||
@@ -677,6 +707,7 @@ enum http_proxy_state hop_failed(struct http_exchange *x, int error)
 	http_proxy_leave(x, is_declined && x->request.body.kind == HTTP_BODY_NONE);
 	http_head_begin(&x->head, HTTP_RESPONSE);
 	p->signal = 0;
+	x->lost_node = is_declined ? 0 : x->peer_node;
 	x->conn->admitted_by = 0; /* the member may not have applied its connection limits */
 	/* The first stale connection costs no retry, because the member has probably closed it
 	 * while it was idle. That is not certain, so retries = 0 and a method that is not
@@ -687,6 +718,7 @@ enum http_proxy_state hop_failed(struct http_exchange *x, int error)
 		return http_proxy_give_up(
 			x, error == ETIMEDOUT ? 504 : 502, END_SERVER_RESET, NULL);
 	if (is_stale && p->refusals++ == 0) {
+		x->lost_node = 0;
 		p->holds_body = x->request.body.kind != HTTP_BODY_NONE;
 		http_exchange_enter(x, HTTP_PHASE_CHOOSE);
 		return HTTP_PROXY_NEXT;

@@ -151,6 +151,18 @@ static uint8_t retries_of(
 	return (uint8_t)retries;
 }
 
+/* Tests whether the request would get an error or lose its session if it left this member. */
+static bool needs_member(const struct forwarding_request *r, const struct forwarding_choice *m)
+{
+	const struct own_request *own = &r->own;
+	struct forwarding_copy copy = {0};
+
+	if (r->wanted && own->route && !m->is_foreign && !m->is_left_out)
+		copy = forwarding_own_copy(own->snapshot, own->in->generation, own->route);
+	return m->is_sticky ||
+	       (m->n_usable == m->is_usable && (copy.servers == 0 || copy.share == 0));
+}
+
 struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	const struct config_route *route, const uint64_t *tried, size_t n_tried)
 {
@@ -161,6 +173,7 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	struct forwarding_request r;
 	struct hop_choice choice = {0};
 	char sni[HOSTNAME_SIZE];
+	bool may_skip;
 
 	if (!f)
 		return choice;
@@ -171,8 +184,10 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	choice.member = forwarding_choose(f, &r);
 	/* A member to which a connect has just failed is skipped only for one with a usable server.
 	 * It still counts as a candidate, so that the other is not told that it is the last
-	 * resort. */
-	while (!r.wanted && choice.member.n_candidates > 1 && r.n_excluded < EXCLUDED_MAX &&
+	 * resort. After a gap in the link, the failure is no reason to end a sticky session. */
+	may_skip =
+		!r.wanted && !(choice.member.is_sticky && hop_expects_gaps(in->snapshot->config));
+	while (may_skip && choice.member.n_candidates > 1 && r.n_excluded < EXCLUDED_MAX &&
 		hop_has_failed(proxy, choice.member.to->node->id)) {
 		struct forwarding_choice next;
 
@@ -183,6 +198,7 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 		next.n_candidates = choice.member.n_candidates;
 		choice.member = next;
 	}
+	choice.is_needed = needs_member(&r, &choice.member);
 	choice.retries = retries_of(in->generation, route, &choice.member);
 	if (x->deliveries > choice.retries)
 		choice.member.to = NULL;

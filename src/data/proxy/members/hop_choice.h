@@ -10,8 +10,15 @@ struct hop_choice {
 	struct forwarding_choice member;
 	uint8_t retries; /* the lower setting of the two nodes if it is known, or HOP_ANY_RETRIES */
 	bool waits;	 /* the member keeps the request during a restart; set by the caller */
+	bool is_needed;	 /* no other node has a usable server, or a sticky cookie names this one */
 	bool retires;	 /* a balancer would send a new connection for this host to another node */
 };
+
+/* Tests whether the cluster's profile expects links that lose all packets for seconds. */
+static inline bool hop_expects_gaps(const struct config *c)
+{
+	return c->cluster.profile == PROFILE_SLOW;
+}
 
 /* Chooses a member for a request that has the local route `route`, or NULL, among those that have not
  * been tried. Prefers x->spread.to, and avoids members to which a connect has just failed. */

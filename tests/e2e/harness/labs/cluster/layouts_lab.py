@@ -16,9 +16,6 @@ LAYOUTS = ("single", "pair", "tiers")
 SOURCES = [f"10.10.10.{number}" for number in range(51, 59)]
 DETECTOR = "aegislb-outlier-detection"
 GAVE_UP = "gave up"
-# On an overloaded machine, the test process is a very slow client, and a node can be late for a forwarded connection.
-# After the default of 2 s, the forwarding node would serve the request itself, and so move the visitor.
-PATIENT = 'connect = "1m";'
 
 SINGLE_CONF = """
 node = "$name"; workers = 2; state_dir = "$dir/state";
@@ -158,7 +155,7 @@ class LayoutsLab(ForwardLab):
             wait_until(server.application.is_ready, 120, f"the application of {server.subject}")
         for node in self.nodes:
             node.changes.update(
-                listener=f'timeouts = {{ request = "2m"; {PATIENT} }};',
+                listener='timeouts = { request = "2m"; };',  # on an overloaded machine, the test is a very slow client
                 routes=", ".join(f'{{ host = ["{site.host}"]; backend = "{site.name}"; }}' for site in self.sites),
                 applications=", ".join(site.backend() for site in self.sites))
         if self.layout == "single":
@@ -166,7 +163,7 @@ class LayoutsLab(ForwardLab):
         hashed = ", ".join(f'"{site.host}"' for site in self.sites if site.binding == "source")
         if self.balancer:
             route = f'routes = ( {{ sni = [{hashed}]; backend = "nodes"; balance = "source"; }} );' * bool(hashed)
-            self.balancer.changes["listener"] = f'timeouts = {{ hello = "2m"; {PATIENT} }}; {route}'
+            self.balancer.changes["listener"] = f'timeouts = {{ hello = "2m"; connect = "1m"; }}; {route}'
         super().start()
         for member, site in itertools.product(self.members, self.sites):
             wait_until(lambda: len(member.serving(site.host)) == 2, 60, f"{member.name} to see {site.host}")

@@ -157,7 +157,6 @@ static void report_failing(const struct failing *f, struct pass *p)
 	const struct error_run *run = &f->run;
 	uint64_t failed = run->failed + run->period.failed;
 	struct problem kind = problem_backend_failing;
-	bool lacks_member = text_eq(f->last.key, FAILURE_KEY_MEMBER);
 
 	if (!run->is_failing)
 		return;
@@ -165,12 +164,10 @@ static void report_failing(const struct failing *f, struct pass *p)
 	kind.affects = host_of(f);
 	problems_add(p->list, &kind, f->backend,
 		"%" PRIu64 " of %" PRIu64 " requests have failed in %" PRIu64
-		" s, the last with %u (%s): run `diagnose %s%s`, and check %s%s",
+		" s, the last with %u (%s): run `diagnose %s%s`, and check the service's log",
 		failed, failed + run->served + run->period.served,
 		(mono_now().us / 1000 - run->first_ms) / 1000, f->last.status, f->last.cause,
-		host_of(f), f->last.path,
-		lacks_member ? "the connection to member " : "the service's log",
-		lacks_member ? f->last.detail : "");
+		host_of(f), f->last.path);
 }
 
 static void report_member(

@@ -13,7 +13,7 @@ import pytest
 
 from harness.lab import SLOW, assert_within, inside, wait_until
 from harness.labs.cluster.forward_lab import A, B, C, Handler
-from harness.labs.cluster.places_lab import places_labs
+from harness.labs.cluster.places_lab import places_labs, problems
 from harness.peers.api_mocks import Api, webhook
 
 SITES = {A: "spread = true; sticky = true;", B: 'nodes = ["lb-02"];', C: ""}
@@ -74,6 +74,7 @@ def test_advice_after_a_longer_loss_names_the_member(labs):
     wait_until(lambda: first.ask("show failures").count("forwarded to member lb-02") == 3, 10, "the three failures")
     for text in first.ask("show failures"), first.ask(f"diagnose {B}", 30), first.ask(f"diagnose {C}", 30):
         assert "forwarded to member lb-02" in text and "application's log" not in text, text
+    assert "lb-02: it is down" in problems(first, "nodes_unavailable")[0]
 
 
 @contextlib.contextmanager

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import csv
+import os
 
 import pytest
 
@@ -91,6 +92,19 @@ def test_listener_on_a_vpn_stays_private(labs, is_nat):
     assert lab.results(first, B) == {404}
     assert lab.results(first, A, lab.cookie(second.vpn, second)) == {"lb-01"}
     assert "do not reach listener https of lb-02" in problems(first, "spread_unused")[0]
+
+
+def test_default_route_through_a_vpn_does_not_make_its_listener_public(labs):
+    if not os.access("/dev/net/tun", os.W_OK):
+        pytest.skip("needs /dev/net/tun")
+    lab = labs({A: ""})
+    first, second = lab.nodes
+    lab.ip(second.name, "tuntap add vpn0 mode tun", "address add 100.65.0.11/24 dev vpn0", "link set vpn0 up",
+           "route replace default dev vpn0")
+    second.changes.update(sites=lab.sites({B: ""}), public=public("203.0.113.11"), top=bind("100.65.0.11"))
+    assert lab.start().results(first, B) == {404}
+    second.reload(top=bind("100.65.0.11", second.address), public=public(second.address))
+    wait_until(lambda: lab.results(first, B) == {"lb-02"}, 30, "the public listener")
 
 
 def test_client_of_another_address_gets_only_the_routes_of_its_node(labs):

@@ -4,15 +4,16 @@
 #include <stdio.h>
 
 enum {
-	/* The failure timeout, this wait and a pass take less than 30 s. A restart takes less than it. */
-	LOST_MS = 20000,
+	/* With the failure timeout and three calls of 3 s, this is below 30 s. A restart is shorter. */
+	LOST_MS = 15000,
 	STOPPING_MAX_S = 30, /* the default of limits.graceful_stop, which a restart may add */
 	CLOSED_MS = 10000,
 	PROBE_MS = 5000,
 	/* Early enough for the other side to read the heartbeat before its LOST_MS end. */
-	FIRST_HEARTBEAT_MS = 8000,
+	FIRST_HEARTBEAT_MS = 3000,
 	HEARTBEAT_MS = 20000,
-	HEARTBEAT_PER_NAME_MS = 2000, /* keeps many zones within the API's limit */
+	HEARTBEAT_PER_NAME_MS = 700, /* keeps many zones within the API's limit */
+	CONTESTED_MS = 120000, /* a member that was deleted has returned by then, if it runs */
 	/* When a node's own network returns, the API may respond before its peers do. */
 	READABLE_MS = 10000,
 };
@@ -71,12 +72,12 @@ const struct dnssync_record *dnssync_find(const struct dnssync_name *name, struc
 	return NULL;
 }
 
-static bool is_in_dns(const struct dnssync *d, const struct dnssync_entry *e)
+const struct dnssync_name *dnssync_first_name(const struct dnssync *d, struct dnssync_ip ip)
 {
 	for (size_t i = 0; i < d->config.n_names; i++)
-		if (dnssync_find(&d->names[i], e->a.ip))
-			return true;
-	return false;
+		if (dnssync_find(&d->names[i], ip))
+			return &d->names[i];
+	return NULL;
 }
 
 /* --- the entries --- */
@@ -110,15 +111,17 @@ static enum dnssync_standing lost_standing(const struct dnssync *d, const char *
 static void survey_member(const struct dnssync *d, struct survey *s, const struct dnssync_member *m)
 {
 	struct dnssync_status status;
+	uint32_t stopping_s;
 
 	if (m->is_private || !dnssync_status_decode(m->status, &status))
 		return;
+	stopping_s = status.stopping_s < STOPPING_MAX_S ? status.stopping_s : STOPPING_MAX_S;
 	for (size_t i = 0; i < status.n_addresses; i++) {
 		const struct dnssync_public *p = &status.addresses[i];
 		struct dnssync_entry e = {.a.ip = p->ip,
 			.is_announced = true,
 			.has_exited = m->has_exited,
-			.stopping_s = status.stopping_s,
+			.grace_ms = m->is_drained ? 0 : LOST_MS + 1000 * stopping_s,
 			.port = p->port,
 			.has_tls = p->has_tls,
 			.heartbeat = status.heartbeat};
@@ -165,6 +168,7 @@ static void survey_records(const struct dnssync *d, struct survey *s,
 			if (index_of(s->all, s->n, r->ip) < s->n || !read_own_mark(d, r, &mark))
 				continue;
 			e.a.ip = r->ip;
+			e.grace_ms = LOST_MS;
 			e.a.standing = marked_standing(d, mark.node, members, n_members);
 			offer(s, e, mark.node);
 		}
@@ -172,7 +176,8 @@ static void survey_records(const struct dnssync *d, struct survey *s,
 
 static void keep_history(struct dnssync_entry *e, const struct dnssync_entry *old)
 {
-	if (e->heartbeat < old->heartbeat)
+	/* A third member may pass on a lost one's status, which must not hide its next heartbeat. */
+	if (e->heartbeat < old->heartbeat || is_lost(old->a.standing))
 		e->heartbeat = old->heartbeat;
 	if (e->a.standing != old->a.standing &&
 		!(is_lost(e->a.standing) && is_lost(old->a.standing)))
@@ -183,10 +188,16 @@ static void keep_history(struct dnssync_entry *e, const struct dnssync_entry *ol
 	e->heartbeat_at = old->heartbeat_at;
 }
 
+/* A lost member that still runs may be about to delete this node's records. */
+static bool may_delete_ours(struct mono now, const struct dnssync_entry *e)
+{
+	return is_lost(e->a.standing) && (!e->has_exited || e->heartbeat_at.us != 0) &&
+	       dnssync_has_passed(now, e->since, FIRST_HEARTBEAT_MS);
+}
+
 void dnssync_assess(
 	struct dnssync *d, struct mono now, const struct dnssync_member *members, size_t n)
 {
-	bool has_lost = false;
 	struct survey s;
 
 	s.n = 0;
@@ -200,18 +211,19 @@ void dnssync_assess(
 		e->since = now;
 		if (old < d->n_entries)
 			keep_history(e, &d->entries[old]);
-		has_lost |= is_lost(e->a.standing);
+		if (is_lost(e->a.standing) && !dnssync_first_name(d, e->a.ip))
+			e->since = now;
+		if (may_delete_ours(now, e))
+			d->contested_at = now;
 	}
 	memcpy(d->entries, s.all, s.n * sizeof(*s.all));
 	d->n_entries = s.n;
-	d->is_contested &= has_lost;
 }
 
 /* --- signs of life --- */
 
 /* A new address counts as lost until the next dnssync_assess(), so that nothing is done about it yet. */
-void dnssync_note_mark(
-	struct dnssync *d, struct mono now, const struct dnssync_record *r, bool is_news)
+void dnssync_note_mark(struct dnssync *d, struct mono now, const struct dnssync_record *r)
 {
 	size_t i = index_of(d->entries, d->n_entries, r->ip);
 	struct dnssync_entry *e = &d->entries[i];
@@ -220,8 +232,9 @@ void dnssync_note_mark(
 	if (i == DNSSYNC_ADDRESSES_MAX || !read_own_mark(d, r, &mark))
 		return;
 	if (i == d->n_entries) {
-		*e = (struct dnssync_entry){
-			.a = {.ip = r->ip, .standing = DNSSYNC_LOST}, .since = now};
+		*e = (struct dnssync_entry){.a = {.ip = r->ip, .standing = DNSSYNC_LOST},
+			.grace_ms = LOST_MS,
+			.since = now};
 		memcpy(e->a.node, mark.node, sizeof(e->a.node));
 		d->n_entries++;
 	}
@@ -230,7 +243,7 @@ void dnssync_note_mark(
 	if (mark.heartbeat <= e->heartbeat)
 		return;
 	e->heartbeat = mark.heartbeat;
-	if (is_news && is_lost(e->a.standing))
+	if (is_lost(e->a.standing))
 		e->heartbeat_at = now;
 }
 
@@ -238,7 +251,8 @@ bool dnssync_next_probe(struct dnssync *d, struct mono now, struct dnssync_probe
 {
 	for (struct dnssync_entry *e = d->entries; e < d->entries + d->n_entries; e++) {
 		if (e->a.standing != DNSSYNC_LOST || e->port == 0 ||
-			!dnssync_has_passed(now, e->probe_at, PROBE_MS) || !is_in_dns(d, e))
+			!dnssync_has_passed(now, e->probe_at, PROBE_MS) ||
+			!dnssync_first_name(d, e->a.ip))
 			continue;
 		e->probe_at = now;
 		*ret = (struct dnssync_probe){e->a.ip, e->port, e->has_tls};
@@ -256,44 +270,34 @@ void dnssync_probe_replied(struct dnssync *d, struct mono now, struct dnssync_ip
 }
 
 /* A forgotten member's address may belong to a stranger, so its port does not count. */
-static bool is_silent_for(const struct dnssync_entry *e, struct mono now, uint64_t ms)
+static bool is_silent(const struct dnssync_entry *e, struct mono now)
 {
-	return dnssync_has_passed(now, e->since, ms) &&
-	       (e->a.standing == DNSSYNC_FORGOTTEN || dnssync_has_passed(now, e->replied_at, ms));
+	return dnssync_has_passed(now, e->since, e->grace_ms) &&
+	       (e->a.standing == DNSSYNC_FORGOTTEN ||
+		       dnssync_has_passed(now, e->replied_at, e->grace_ms));
 }
 
-static uint64_t heartbeat_ms(const struct dnssync *d)
+uint64_t dnssync_heartbeat_ms(const struct dnssync *d)
 {
 	return HEARTBEAT_MS + d->config.n_names * HEARTBEAT_PER_NAME_MS;
 }
 
 bool dnssync_is_unwanted(const struct dnssync *d, struct mono now, const struct dnssync_entry *e)
 {
-	uint64_t stopping_s = e->stopping_s < STOPPING_MAX_S ? e->stopping_s : STOPPING_MAX_S;
-
 	if (e->a.standing == DNSSYNC_CLOSED)
 		return dnssync_has_passed(now, e->since, CLOSED_MS);
 	if (!is_lost(e->a.standing))
 		return !dnssync_works(e);
-	return is_silent_for(e, now, LOST_MS + 1000 * stopping_s) &&
-	       dnssync_has_passed(now, e->heartbeat_at, 2 * heartbeat_ms(d) + LOST_MS) &&
+	return is_silent(e, now) &&
+	       dnssync_has_passed(now, e->heartbeat_at, 2 * dnssync_heartbeat_ms(d) + LOST_MS) &&
 	       dnssync_has_passed(now, d->readable_since, READABLE_MS);
-}
-
-/* A lost member that still runs may be about to delete this node's records. */
-static bool may_delete_ours(const struct dnssync *d, struct mono now, const struct dnssync_entry *e)
-{
-	return is_lost(e->a.standing) && is_in_dns(d, e) &&
-	       (d->is_contested || e->heartbeat_at.us != 0 ||
-		       (!e->has_exited && is_silent_for(e, now, FIRST_HEARTBEAT_MS)));
 }
 
 bool dnssync_owes_heartbeat(const struct dnssync *d, struct mono now)
 {
 	for (const struct dnssync_entry *e = d->entries; e < d->entries + d->n_entries; e++)
-		if (may_delete_ours(d, now, e) &&
-			(!mono_reached(d->heartbeat_at, e->since) ||
-				dnssync_has_passed(now, d->heartbeat_at, heartbeat_ms(d))))
+		if (may_delete_ours(now, e) && !mono_reached(d->heartbeat_at, e->since))
 			return true;
-	return false;
+	return !dnssync_has_passed(now, d->contested_at, CONTESTED_MS) &&
+	       dnssync_has_passed(now, d->heartbeat_at, dnssync_heartbeat_ms(d));
 }

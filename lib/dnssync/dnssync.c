@@ -14,9 +14,12 @@ enum {
 	OWN_PASS_MAX_MS = 600000, /* so that each member finds out whether its token works */
 	RANK_MS = 3000,		  /* a member leaves this much time to the one before it */
 	PAUSE_MS = 2000,
-	PAUSE_PER_NAME_MS = 500,
-	RETRY_FIRST_MS = 3000,
-	RETRY_MAX_MS = 60000,
+	PAUSE_PER_NAME_MS = 200,
+	/* A pass that fails may have made four calls for each name. */
+	RETRY_FIRST_MS = 2000,
+	RETRY_FIRST_PER_NAME_MS = 1000,
+	RETRY_MAX_MS = 25000,
+	RETRY_MAX_PER_NAME_MS = 3000,
 	RETRY_AFTER_MAX_S = 300,
 };
 
@@ -60,6 +63,7 @@ static void follow_passes(struct dnssync *d, struct mono now, const struct dnssy
 	if (!m->is_live || !dnssync_status_decode(m->status, &s) ||
 		s.names_digest != d->names_digest)
 		return;
+	d->is_alone = false;
 	d->rank += strcmp(m->name, d->node) < 0;
 	if (s.pass <= d->last_pass)
 		return;
@@ -74,6 +78,7 @@ void dnssync_update(struct dnssync *d, struct mono now, uint32_t cluster,
 	d->cluster = cluster;
 	snprintf(d->node, sizeof(d->node), "%s", members[0].name);
 	d->rank = 0;
+	d->is_alone = true;
 	for (size_t i = 1; i < n; i++)
 		follow_passes(d, now, &members[i]);
 	dnssync_assess(d, now, members, n);
@@ -94,7 +99,10 @@ static bool is_due(struct dnssync *d, struct mono now)
 	uint64_t rank_ms = (uint64_t)d->rank * RANK_MS;
 	uint64_t turn_ms = TURN_MS + (d->last_pass == d->own_pass ? OWN_TURN_AGAIN_MS : rank_ms);
 
-	dnssync_make_plan(d, now);
+	/* A deleted member that adds itself again waits only this long for a heartbeat. */
+	if (d->is_alone && d->contested_at.us != 0 && 2 * dnssync_heartbeat_ms(d) < turn_ms)
+		turn_ms = 2 * dnssync_heartbeat_ms(d);
+	dnssync_make_plan(d, now, now);
 	if (d->n_changes == 0)
 		d->pending_since = (struct mono){0};
 	else if (d->pending_since.us == 0)
@@ -110,6 +118,7 @@ bool dnssync_begin(struct dnssync *d, struct mono now)
 	if (d->phase != DNSSYNC_IDLE || !is_due(d, now) || !mono_reached(now, d->not_before))
 		return false;
 	d->phase = DNSSYNC_READING;
+	d->began_at = now;
 	d->is_stale = false;
 	return true;
 }
@@ -128,15 +137,12 @@ static void report_deletions(
 
 	for (const struct dnssync_record *old = name->records; old < name->records + name->n;
 		old++) {
-		const struct dnssync_entry *e = dnssync_entry_of(d, old);
 		size_t k = 0;
 
 		while (k < n && !dnssync_ip_eq(records[k].ip, old->ip))
 			k++;
-		if (k < n)
-			continue;
-		d->is_contested |= e && e->is_own && dnssync_works(e);
-		report(d, old, (struct dnssync_event){.name = i});
+		if (k == n)
+			report(d, old, (struct dnssync_event){.name = i});
 	}
 }
 
@@ -152,7 +158,7 @@ void dnssync_set_records(struct dnssync *d, struct mono now, size_t i,
 		bool is_same = old && (!old->id[0] || strcmp(old->id, records[k].id) == 0);
 
 		seen_at[k] = is_same ? old->_seen_at : now;
-		dnssync_note_mark(d, now, &records[k], name->is_known);
+		dnssync_note_mark(d, now, &records[k]);
 		if (!old && name->is_known)
 			report(d, &records[k], (struct dnssync_event){.name = i, .is_added = true});
 	}
@@ -175,7 +181,7 @@ size_t dnssync_plan(struct dnssync *d, struct mono now, const struct dnssync_cha
 	d->phase = DNSSYNC_CHANGING;
 	if (d->readable_since.us == 0)
 		d->readable_since = now;
-	dnssync_make_plan(d, now);
+	dnssync_make_plan(d, now, d->began_at);
 	d->heartbeat += d->n_changes > 0;
 	*ret = d->changes;
 	return d->n_changes;
@@ -200,11 +206,11 @@ void dnssync_applied(struct dnssync *d, struct mono now, size_t i)
 			(struct dnssync_event){.name = c->name,
 				.is_added = c->action == DNSSYNC_ADD,
 				.is_own = true});
-	while (k < name->n && !dnssync_ip_eq(name->records[k].ip, c->record.ip))
+	while (k < name->n && strcmp(name->records[k].id, c->record.id) != 0)
 		k++;
-	if (c->action == DNSSYNC_ADD && k == name->n && k < DNSSYNC_RECORDS_MAX) {
-		name->records[name->n++] = c->record;
-		name->records[k]._seen_at = now;
+	if (c->action == DNSSYNC_ADD && name->n < DNSSYNC_RECORDS_MAX) {
+		name->records[name->n] = c->record;
+		name->records[name->n++]._seen_at = now;
 	} else if (c->action == DNSSYNC_MARK && k < name->n) {
 		name->records[k] = c->record;
 	} else if (c->action == DNSSYNC_DELETE && k < name->n) {
@@ -228,31 +234,38 @@ static uint64_t digest_records(const struct dnssync *d)
 	return digest;
 }
 
-static uint64_t retry_ms(unsigned failures, unsigned retry_after_s)
+static uint64_t retry_ms(const struct dnssync *d, unsigned retry_after_s)
 {
-	uint64_t ms = (uint64_t)RETRY_FIRST_MS << (failures < 8 ? failures - 1 : 7);
+	uint64_t first_ms = RETRY_FIRST_MS + d->config.n_names * RETRY_FIRST_PER_NAME_MS;
+	uint64_t max_ms = RETRY_MAX_MS + d->config.n_names * RETRY_MAX_PER_NAME_MS;
+	uint64_t ms = first_ms << (d->failures < 8 ? d->failures : 8);
 	uint64_t asked_ms =
 		1000 *
 		(uint64_t)(retry_after_s < RETRY_AFTER_MAX_S ? retry_after_s : RETRY_AFTER_MAX_S);
 
-	ms = ms < RETRY_MAX_MS ? ms : RETRY_MAX_MS;
+	ms = ms < max_ms ? ms : max_ms;
 	return ms > asked_ms ? ms : asked_ms;
 }
 
 void dnssync_end(
 	struct dnssync *d, struct mono now, enum dnssync_result result, unsigned retry_after_s)
 {
+	uint64_t digest = digest_records(d);
+
 	if (d->phase == DNSSYNC_READING)
 		d->readable_since = (struct mono){0};
 	d->phase = DNSSYNC_IDLE;
 	d->pending_since = (struct mono){0};
-	d->records_digest = digest_records(d);
 	if (result == DNSSYNC_FAILED) {
-		d->not_before = mono_add_ms(now, retry_ms(++d->failures, retry_after_s));
+		d->not_before = mono_add_ms(now, retry_ms(d, retry_after_s));
+		d->failures++;
 		return;
 	}
 	d->failures = 0;
-	d->own_pass = ++d->last_pass;
+	/* Members whose tokens see different zones must not make each other read without end. */
+	if (digest != d->records_digest || dnssync_has_passed(now, d->last_pass_at, TURN_MS))
+		d->own_pass = ++d->last_pass;
+	d->records_digest = digest;
 	d->own_pass_at = d->last_pass_at = now;
 	d->not_before = mono_add_ms(now, PAUSE_MS + d->config.n_names * PAUSE_PER_NAME_MS);
 }

@@ -96,6 +96,7 @@ bool dnssync_has_names(const struct dnssync *d, const char *const *names, size_t
 
 struct dnssync_member {
 	const char *name;
+	/* It is alive, and confirms that it hears this node. Otherwise its status may be outdated. */
 	bool is_live;
 	bool has_exited; /* it is not live because its process is known to have ended */
 	bool is_drained;

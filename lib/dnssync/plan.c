@@ -75,7 +75,7 @@ static struct dnssync_mark mark_for(const struct dnssync *d, const struct dnssyn
 	return mark;
 }
 
-/* Each node marks its own records once, which shows early whether its token may write. */
+/* Each node writes one heartbeat at the start, which shows early whether its token may write. */
 static void plan_mark(struct dnssync *d, const struct draft *p, size_t i, bool owes_heartbeat)
 {
 	const struct dnssync_record *r = &p->name->records[i];
@@ -83,9 +83,11 @@ static void plan_mark(struct dnssync *d, const struct draft *p, size_t i, bool o
 	struct dnssync_mark old, mark = mark_for(d, e);
 	bool is_marked = dnssync_mark_read(r->comment, &old) && old.cluster == mark.cluster &&
 			 strcmp(old.node, mark.node) == 0;
+	/* One name is enough for a heartbeat, because a pass reads them all. */
+	bool beats = is_marked && (owes_heartbeat || old.heartbeat == 0) &&
+		     dnssync_first_name(d, r->ip) == p->name;
 
-	if (!is_marked || (e->is_own && dnssync_works(e) &&
-				  (p->anchors[i] || owes_heartbeat || old.heartbeat == 0)))
+	if (!is_marked || (e->is_own && dnssync_works(e) && (p->anchors[i] || beats)))
 		add_change(d, p, DNSSYNC_MARK, r, &mark);
 	else if (p->anchors[i])
 		add_change(d, p, DNSSYNC_MARK, r, NULL);
@@ -146,7 +148,7 @@ static void plan_name(
 		d->n_changes = before;
 }
 
-void dnssync_make_plan(struct dnssync *d, struct mono now)
+void dnssync_make_plan(struct dnssync *d, struct mono now, struct mono read_at)
 {
 	bool owes_heartbeat = dnssync_owes_heartbeat(d, now);
 
@@ -154,5 +156,5 @@ void dnssync_make_plan(struct dnssync *d, struct mono now)
 	for (const struct dnssync_name *name = d->names; name < d->names + d->config.n_names;
 		name++)
 		if (name->is_known)
-			plan_name(d, now, name, owes_heartbeat);
+			plan_name(d, read_at, name, owes_heartbeat);
 }

@@ -10,10 +10,11 @@ struct dnssync_entry {
 	struct dnssync_address a;
 	bool is_announced, is_own;
 	bool has_exited;
-	uint8_t stopping_s;
+	uint32_t grace_ms; /* for how long it may be lost without a sign of life */
 	uint16_t port;
 	bool has_tls;
-	struct mono since; /* of its standing; DNSSYNC_LOST and DNSSYNC_FORGOTTEN count as one */
+	/* Of its standing. DNSSYNC_LOST and DNSSYNC_FORGOTTEN count as one, and only while in DNS. */
+	struct mono since;
 
 	/* Signs of life while its member is lost. */
 	struct mono probe_at, replied_at;
@@ -38,17 +39,18 @@ struct dnssync {
 	char node[DNSSYNC_NODE_SIZE];
 	struct dnssync_entry entries[DNSSYNC_ADDRESSES_MAX];
 	size_t n_entries;
-	bool is_contested; /* this node's record was deleted while a member is lost */
+	struct mono contested_at; /* when a lost member last threatened our records */
 
 	/* owner: dnssync.c */
 	enum dnssync_phase phase;
 	unsigned rank; /* among the live members with the same names */
+	bool is_alone; /* there is no such member */
 	unsigned failures;
 	uint32_t own_pass, last_pass;
 	uint32_t heartbeat;
 	uint64_t records_digest;
 	bool is_stale; /* a member has read other records since */
-	struct mono own_pass_at, last_pass_at, heartbeat_at;
+	struct mono began_at, own_pass_at, last_pass_at, heartbeat_at;
 	struct mono readable_since; /* the first of the latest reads in a row that succeeded */
 	struct mono pending_since;  /* since when the known records have needed a change */
 	struct mono not_before;
@@ -76,9 +78,8 @@ static inline bool dnssync_works(const struct dnssync_entry *e)
 void dnssync_assess(
 	struct dnssync *d, struct mono now, const struct dnssync_member *members, size_t n);
 
-/* Notes the heartbeat in a record that was just read. `is_news`: its name was read before. */
-void dnssync_note_mark(
-	struct dnssync *d, struct mono now, const struct dnssync_record *r, bool is_news);
+/* Notes the heartbeat in a record that was just read. */
+void dnssync_note_mark(struct dnssync *d, struct mono now, const struct dnssync_record *r);
 
 /* Returns the entry of a record that is this cluster's, or NULL. */
 const struct dnssync_entry *dnssync_entry_of(
@@ -87,13 +88,19 @@ const struct dnssync_entry *dnssync_entry_of(
 /* Returns the first record of a name with this address, or NULL. */
 const struct dnssync_record *dnssync_find(const struct dnssync_name *name, struct dnssync_ip ip);
 
+/* Returns the first name that has this address, or NULL. */
+const struct dnssync_name *dnssync_first_name(const struct dnssync *d, struct dnssync_ip ip);
+
+uint64_t dnssync_heartbeat_ms(const struct dnssync *d);
+
 /* Test whether the address must leave DNS, and whether this node must write a heartbeat. */
 bool dnssync_is_unwanted(const struct dnssync *d, struct mono now, const struct dnssync_entry *e);
 bool dnssync_owes_heartbeat(const struct dnssync *d, struct mono now);
 
 /* --- plan.c --- */
 
-/* Fills d->changes from the known records. This node's marks get the heartbeat d->heartbeat + 1. */
-void dnssync_make_plan(struct dnssync *d, struct mono now);
+/* Fills d->changes from the known records. Waits are judged at `read_at`, because the records may be
+ * that old. This node's marks get the heartbeat d->heartbeat + 1. */
+void dnssync_make_plan(struct dnssync *d, struct mono now, struct mono read_at);
 
 #endif

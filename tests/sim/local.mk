@@ -21,3 +21,11 @@ tests_sim_outlier_sim_SOURCES = tests/sim/agenda.c tests/sim/outliers/main.c tes
 	tests/sim/outliers/model.h tests/sim/outliers/workload.c
 tests_sim_outlier_sim_LDADD = lib/liboutlier.a lib/libbase.a -lm
 TESTS += tests/sim/outlier-sim
+
+# The simulator of DNS failover.
+check_PROGRAMS += tests/sim/dns-sim
+tests_sim_dns_sim_SOURCES = tests/sim/agenda.c tests/sim/dns/cluster.c tests/sim/dns/driver.c tests/sim/dns/faults.c \
+	tests/sim/dns/main.c tests/sim/dns/oracle.c tests/sim/dns/plans.c tests/sim/dns/provider.c \
+	tests/sim/dns/world.c tests/sim/dns/world.h
+tests_sim_dns_sim_LDADD = lib/libdnssync.a lib/libgossip.a lib/libbase.a
+TESTS += tests/sim/dns-sim

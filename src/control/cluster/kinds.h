@@ -26,6 +26,7 @@
 	ROW(CLUSTER_RECORD_ADDRESSES, 304, 1)	  /* the node's interfaces: bans/trusted.h */      \
 	ROW(CLUSTER_RECORD_DIGESTS, 305, 1)	  /* of its replicated state: digests.h */         \
 	ROW(CLUSTER_RECORD_MACS, 306, 1)	  /* of the VIPs' interfaces: vip/neighbors.c */   \
+	ROW(CLUSTER_RECORD_PEER_NAMES, 307, 1)	  /* resolved peers: backends/dns/apply.c */       \
 	ROW(CLUSTER_RECORD_IDENTITY, 312, 1)	  /* the cluster's random id: identity.c */        \
 	ROW(CLUSTER_RECORD_SHARED, 320, 2)	  /* status and proposal: lib/rollout/records.h */ \
 	ROW(CLUSTER_RECORD_SHARED_INDEX, 322, 1)  /* announces the index of the history */         \

@@ -32,7 +32,9 @@ void dns_peers_apply(const struct subsystems *s, bool force)
 	if (!s->process->config->cluster.name || s->process->phase != PROCESS_SERVING ||
 		s->process->read_only_reason)
 		return;
-	if (!dns_update_peers(s->resolver, &s->process->config->cluster, s->dns_peers) && !force)
+	if (!dns_update_peers(
+		    s->resolver, &s->process->config->cluster, s->cluster, s->dns_peers) &&
+		!force)
 		return;
 	seeds = *s->dns_peers;
 	cluster_set_peers(s->cluster, seeds.addrs,

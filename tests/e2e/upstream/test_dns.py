@@ -295,6 +295,27 @@ def test_redis_follows_its_name(web):
     wait_until(lambda: get() == 429, 30, "Redis to count")
 
 
+def wait_voters(nodes):
+    for node in nodes:
+        wait_until(lambda: node.cluster()["quorum"]["voters"] == len(nodes), what=f"the voters of {node.name}")
+
+
+def test_nodes_that_cannot_resolve_their_peers_learn_the_addresses_and_fail_over(towns):
+    town = towns.make(peers=[f"peer{i}.test:7946" for i in (1, 2, 3)],
+                      more=f'dns = {{ nameservers = ["10.10.10.1:5354"]; {FAST} }};',
+                      vips='vips = ( { address = "10.10.10.100/24"; interface = "eth0"; prefer = "lb-01"; } );')
+    first, *others = nodes = list(town.nodes.values())
+    Dnsmasq(town, "gateway", **{f"peer{i}": [node.address] for i, node in enumerate(nodes, 1)})
+    for node in others:
+        node.start()
+    first.start(more=f'dns = {{ nameservers = ["10.10.10.1:5353"]; {FAST} }};')
+    town.wait_together()
+    wait_voters(nodes)
+    wait_until(first.holds, what="the preferred owner")
+    first.end()
+    town.wait_owner(but=first.name)
+
+
 def test_cluster_forms_once_peers_resolve_and_shares_overrides(towns):
     town = towns.make(peers=[f"lb-0{i}.test:7946" for i in (1, 2, 3)], servers=settings()["servers"],
                       more=f'dns = {{ nameservers = ["10.10.10.1:5353"]; {FAST} }};')
@@ -311,6 +332,7 @@ def test_cluster_forms_once_peers_resolve_and_shares_overrides(towns):
     nodes[0].ask(f"set server aegis/a@{TWO} state drain")
     for node in nodes:
         wait_servers(node, {f"a@{ONE}": "no check", f"a@{TWO}": "DRAIN"})
+    wait_voters(nodes)  # the nodes can meet before any of them has resolved every name
     dns.kill()
     owner.end()
     town.wait_owner(but=owner.name)

@@ -1,7 +1,9 @@
 #include "control/backends/dns/apply.h"
 
+#include "base/wire.h"
 #include "config/check.h"
 #include "control/backends/servers/resolved.h"
+#include "control/cluster/cluster.h"
 #include "log/log.h"
 
 #include <sodium.h>
@@ -79,6 +81,9 @@ void dns_apply_servers(const struct resolver *r, const struct config *c, struct 
 
 /* --- cluster peers --- */
 
+/* The PEER_NAMES record has a version, and then a name's key, an IP address and a port per entry. */
+enum { NAMES_VERSION = 1, NAME_KEY_BYTES = 10, NAME_ENTRY_BYTES = NAME_KEY_BYTES + 18 };
+
 static void add_peer(struct dns_peers *peers, struct addr a)
 {
 	for (size_t i = 0; i < peers->n; i++)
@@ -105,24 +110,57 @@ static bool is_own_name(const struct addr *a, const struct addr *bind)
 	       (bind->family != AF_INET || bind->ip[0] != 127);
 }
 
-/* Uses the last good answer even if the name is gone, because a stopped node remains a voter.
- * Returns whether there was an address. */
-static bool add_resolved(struct dns_peers *peers, const struct dns_name *name,
+/* Uses the last good answer even if the name is gone, because a stopped node remains a voter. */
+static void add_resolved(struct dns_peers *peers, const struct dns_name *name,
 	const struct addr *configured, const struct config_cluster *c)
 {
-	bool found = false;
-
 	for (size_t i = 0; i < name->answer.n; i++) {
 		struct addr a = with_port(&name->answer.records[i], configured);
 
 		if (is_own_name(&a, &c->bind) || addr_eq(&a, &c->bind))
 			a = c->advertise;
-		if (a.family == c->bind.family) {
+		if (a.family == c->bind.family)
 			add_peer(peers, a);
-			found = true;
+	}
+}
+
+/* Lists all addresses of a name or none, because a part of them could give a minority quorum. */
+static void put_name(struct wire_writer *w, const struct addr *key, const struct dns_peers *found)
+{
+	uint8_t ip[16];
+
+	if (wire_written(w) + found->n * NAME_ENTRY_BYTES > CLUSTER_VALUE_MAX)
+		return;
+	for (size_t i = 0; i < found->n; i++) {
+		addr_to_ipv6(&found->addrs[i], ip);
+		wire_put_bytes(w, span_of(key->ip + 8, 8));
+		wire_put_u16(w, key->port);
+		wire_put_bytes(w, span_of(ip, sizeof(ip)));
+		wire_put_u16(w, found->addrs[i].port);
+	}
+}
+
+/* Uses the answer of the first member that has one. A node that cannot resolve its peers still meets
+ * them when they contact it. It would then count each of them twice, and never have quorum. */
+static void add_from_members(struct dns_peers *found, struct cluster *cl, const struct addr *key,
+	const struct config_cluster *c)
+{
+	for (size_t i = 1; i < cluster_members(cl) && found->n == 0; i++) {
+		struct wire_reader r = wire_read(cluster_record(
+			cl, cluster_member_at(cl, i)->id, CLUSTER_RECORD_PEER_NAMES));
+		bool is_readable = wire_u8(&r) == NAMES_VERSION;
+
+		while (is_readable && wire_left(&r) >= NAME_ENTRY_BYTES) {
+			struct span hash = wire_bytes(&r, 8);
+			uint16_t port = wire_u16(&r);
+			struct addr a = addr_from_ipv6(wire_bytes(&r, 16).p, 0);
+
+			a.port = wire_u16(&r);
+			if (memcmp(hash.p, key->ip + 8, 8) == 0 && port == key->port &&
+				a.family == c->bind.family)
+				add_peer(found, a);
 		}
 	}
-	return found;
 }
 
 /* A name that all nodes share may list only the running or reachable ones. Returns such a name if it
@@ -152,21 +190,36 @@ static void warn_about_quorum(
 			"answer could give a minority quorum; list one name for each node");
 }
 
-bool dns_update_peers(
-	const struct resolver *r, const struct config_cluster *c, struct dns_peers *peers)
+bool dns_update_peers(const struct resolver *r, const struct config_cluster *c, struct cluster *cl,
+	struct dns_peers *peers)
 {
-	struct dns_peers next = {.n = 0}, missing = {.n = 0};
+	struct dns_peers next = {.n = 0}, missing = {.n = 0}, found;
+	uint8_t record[CLUSTER_VALUE_MAX];
+	struct wire_writer w = wire_write(record, sizeof(record));
 	const char *isolating;
 	bool changed;
 
+	wire_put_u8(&w, NAMES_VERSION);
 	for (size_t i = 0; i < c->n_peers; i++) {
 		const char *name = c->peer_hosts ? c->peer_hosts[i].lookup : NULL;
+		struct addr key;
 
-		if (!name)
+		if (!name) {
 			add_peer(&next, c->peers[i]);
-		else if (!add_resolved(&next, resolver_find(r, name), &c->peers[i], c))
-			add_peer(&missing, placeholder(name, c->peers[i].port));
+			continue;
+		}
+		key = placeholder(name, c->peers[i].port);
+		found.n = 0;
+		add_resolved(&found, resolver_find(r, name), &c->peers[i], c);
+		put_name(&w, &key, &found);
+		add_from_members(&found, cl, &key, c);
+		if (found.n == 0)
+			add_peer(&missing, key);
+		for (size_t k = 0; k < found.n; k++)
+			add_peer(&next, found.addrs[k]);
 	}
+	cluster_publish(cl, CLUSTER_RECORD_PEER_NAMES,
+		span_of(record, wire_written(&w) > 1 ? wire_written(&w) : 0));
 	next.n_real = next.n;
 	for (size_t i = 0; i < missing.n; i++)
 		add_peer(&next, missing.addrs[i]);

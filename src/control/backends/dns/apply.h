@@ -10,15 +10,19 @@
 void dns_apply_servers(const struct resolver *r, const struct config *c, struct servers *servers,
 	struct overrides *overrides);
 
-/* Real addresses come first. A placeholder follows for each name that has never resolved, so that
- * the peer still counts as a voter and a DNS failure cannot give a minority quorum. */
+/* Real addresses come first. A placeholder follows for each name that has never resolved, here or on
+ * another member, so that the peer still counts as a voter and a DNS failure cannot give a minority
+ * quorum. */
 struct dns_peers {
 	struct addr addrs[GOSSIP_PEERS_MAX];
 	size_t n, n_real;
 };
 
-/* Recomputes the peers. Returns whether they changed. */
-bool dns_update_peers(
-	const struct resolver *r, const struct config_cluster *c, struct dns_peers *peers);
+struct cluster;
+
+/* Recomputes the peers, and publishes the addresses that this node has resolved. Returns whether the
+ * peers changed. */
+bool dns_update_peers(const struct resolver *r, const struct config_cluster *c, struct cluster *cl,
+	struct dns_peers *peers);
 
 #endif

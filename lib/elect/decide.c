@@ -51,5 +51,9 @@ void elect_decide(struct elect *e, struct mono now)
 	for (size_t i = 0; i < e->n_vips; i++)
 		if (e->vips[i].c.group != 0)
 			decide_vip(e, now, &e->vips[i]);
+	elect_track_missing(e, now);
+	for (size_t i = 0; i < e->n_vips; i++)
+		elect_decide_repeat(e, now, &e->vips[i]);
 	elect_resign(e, now);
+	e->has_decided = true;
 }

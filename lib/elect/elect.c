@@ -146,6 +146,7 @@ struct elect *elect_new(const struct elect_config *config, struct mono now)
 	e->has_gateway = config->has_gateway;
 	e->may_serve_alone = config->resumed;
 	e->other_left = config->resumed && config->other_left;
+	e->was_alone = config->was_alone;
 	e->healthy = true;
 	e->had_quorum = config->was_quorate;
 	self = elect_self(e);

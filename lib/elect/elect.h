@@ -83,6 +83,9 @@ struct elect_config {
 	size_t n_peers;
 	const struct elect_vip *vips; /* other functions take an index into this array */
 	size_t n_vips;
+	/* The previous process served alone, even if the machine has rebooted since. It may have run
+	 * the notify program unnoticed. */
+	bool was_alone;
 };
 
 struct elect;
@@ -283,6 +286,10 @@ void elect_held(struct elect *e, struct mono now, size_t vip, bool ok);
  * VIP and accepts a handover. */
 void elect_set_withheld(struct elect *e, struct mono now, size_t vip, bool withheld);
 
+/* Sets whether a notify program that tells a provider of this node's ownership is running, or waits
+ * to run. That can outlast the ownership. Set it while handling ELECT_HOLD or ELECT_REPEAT. */
+void elect_set_notifying(struct elect *e, struct mono now, size_t vip, bool is_notifying);
+
 /* Ends the backoff after a failed ELECT_HOLD, because the cause is gone. */
 void elect_retry_hold(struct elect *e, struct mono now, size_t vip);
 
@@ -352,6 +359,7 @@ enum elect_cause {
 	ELECT_PAUSED,	  /* this process was paused for too long */
 	ELECT_STOPPING,	  /* no other node accepted the VIP */
 	ELECT_ADD_FAILED, /* the VIP could not be added to the interface */
+	ELECT_REPEATED,	  /* the cause of ELECT_REPEAT */
 };
 
 /* Names a cause. Notify scripts receive these strings, so they must not change. */
@@ -375,6 +383,7 @@ enum elect_event_kind {
 	ELECT_FULL,	     /* node: the first node ignored because of ELECT_NODES_MAX */
 	ELECT_PROBE_OWNER,   /* vip: ask whether a silent node has it; see elect_link_packet() */
 	ELECT_DEFEND,	     /* vip: announce it once, to show the prober that this process runs */
+	ELECT_REPEAT, /* vip, cause: run the notify program again, because another node may have */
 };
 
 struct elect_event {

@@ -12,6 +12,10 @@ enum {
 	OTHER_HEARD = 16,
 	VIP_HELD = 1,
 	VIP_PINNED = 2,
+	REPEAT_OWED = 4,
+	REPEAT_LATE = 8,
+	REPEAT_NEWCOMER = 16,
+	REPEAT_STEP_SHIFT = 5, /* two bits */
 	HEAD_BYTES = 45,
 	VIP_BYTES = 71,
 };
@@ -19,12 +23,20 @@ enum {
 _Static_assert(
 	HEAD_BYTES + ELECT_VIPS_MAX * VIP_BYTES <= ELECT_HANDOFF_MAX, "the handoff must fit");
 
+/* The format has room only for flags, so the new process starts the waits for a repeat again. */
+static unsigned repeat_flags(const struct repeat *r)
+{
+	return (r->is_owed ? REPEAT_OWED : 0U) | (r->late_at.us ? REPEAT_LATE : 0U) |
+	       (r->is_newcomer ? REPEAT_NEWCOMER : 0U) | r->step << REPEAT_STEP_SHIFT;
+}
+
 static void put_vip(struct wire_writer *w, const struct vip *v)
 {
 	bool held = v->phase == PHASE_HOLDING && v->on_interface;
 
 	wire_put_u32(w, v->key);
-	wire_put_u8(w, (uint8_t)((held ? VIP_HELD : 0) | (held && v->pinned ? VIP_PINNED : 0)));
+	wire_put_u8(w, (uint8_t)((held ? VIP_HELD : 0) | (held && v->pinned ? VIP_PINNED : 0) |
+				 repeat_flags(&v->repeat)));
 	wire_put_u16(w, v->priority);
 	wire_put_u64(w, v->term);
 	wire_put_u64(w, v->highest_term);
@@ -75,6 +87,12 @@ static bool get_vip(struct elect *e, struct mono now, struct wire_reader *r, boo
 	v->voted_term = wire_u64(r);
 	v->voted_for = wire_u64(r);
 	v->free_since = now;
+	v->repeat = (struct repeat){.is_owed = flags & REPEAT_OWED,
+		.late_at.us = flags & REPEAT_LATE ? mono_add_ms(now, IN_FLIGHT_MS).us : 0,
+		.since = now,
+		.step = flags >> REPEAT_STEP_SHIFT & 3,
+		.is_newcomer = flags & REPEAT_NEWCOMER,
+		.highest_term = v->highest_term};
 	if (synced && (flags & VIP_HELD)) {
 		v->phase = PHASE_HOLDING;
 		v->on_interface = true;

@@ -206,6 +206,15 @@ void elect_set_withheld(struct elect *e, struct mono now, size_t vip, bool withh
 	elect_decide(e, now);
 }
 
+void elect_set_notifying(struct elect *e, struct mono now, size_t vip, bool is_notifying)
+{
+	BUG_ON(vip >= e->n_vips);
+	if (e->vips[vip].repeat.is_notifying == is_notifying)
+		return;
+	e->vips[vip].repeat.is_notifying = is_notifying;
+	elect_decide(e, now);
+}
+
 void elect_retry_hold(struct elect *e, struct mono now, size_t vip)
 {
 	BUG_ON(vip >= e->n_vips);

@@ -1,5 +1,5 @@
-/* Produces events in a fixed order: VIP removals, VIP additions, the CLAIMS record, items,
- * messages, notifications. Events are derived from the state, so no queue can overflow. */
+/* Produces events in a fixed order: VIP removals, VIP additions, repeats, the CLAIMS record,
+ * items, messages, notifications. Events are derived from the state, so no queue can overflow. */
 #include "elect/private.h"
 
 static bool next_change(struct elect *e, struct elect_event *ret)
@@ -34,6 +34,21 @@ static bool next_change(struct elect *e, struct elect_event *ret)
 			continue;
 		v->announce_due = false;
 		*ret = (struct elect_event){.kind = ELECT_ANNOUNCE, .vip = i};
+		return true;
+	}
+	return false;
+}
+
+static bool next_repeat(struct elect *e, struct elect_event *ret)
+{
+	for (size_t i = 0; i < e->n_vips; i++) {
+		struct repeat *r = &e->vips[i].repeat;
+
+		if (!r->due)
+			continue;
+		r->due = r->is_owed = false;
+		*ret = (struct elect_event){
+			.kind = ELECT_REPEAT, .vip = i, .cause = ELECT_REPEATED};
 		return true;
 	}
 	return false;
@@ -253,8 +268,9 @@ static bool is_stopped(const struct elect *e)
 bool elect_next(struct elect *e, struct mono now, struct elect_event *ret)
 {
 	(void)now;
-	if (next_change(e, ret) || next_record(e, ret) || next_item(e, ret) ||
-		next_message(e, ret) || next_notification(e, ret) || next_link_packet(e, ret))
+	if (next_change(e, ret) || next_repeat(e, ret) || next_record(e, ret) ||
+		next_item(e, ret) || next_message(e, ret) || next_notification(e, ret) ||
+		next_link_packet(e, ret))
 		return true;
 	if (e->gateway_due) {
 		e->gateway_due = false;

@@ -64,6 +64,7 @@
 
 enum { PEERS_MAX = ELECT_NODES_MAX, PEER_SLOTS = 2 * PEERS_MAX };
 enum { MOVE_MS = 3000, ADD_RETRY_MS = 5000, BACKOFF_MAX_MS = 30000 };
+enum { IN_FLIGHT_MS = 15000 }; /* a notify program that has started is over by then */
 
 /* Sizes in a CLAIMS record: the header, and the entry for each VIP. */
 enum { RECORD_HEAD = 14, RECORD_ENTRY = 13 };
@@ -72,7 +73,7 @@ enum { CHECK_BITS = 8 }; /* of enum elect_check, in a record */
 
 /* One VIP's entry in a node's CLAIMS record. */
 struct claim {
-	bool configured, hold, pinned, add_failed;
+	bool configured, hold, pinned, add_failed, notifies;
 	uint64_t term; /* term of the last claim, even if released */
 	uint16_t priority;
 };
@@ -93,7 +94,7 @@ struct node {
 	uint64_t digest;
 
 	/* From its CLAIMS record. */
-	bool has_record, ready, leaving, healthy;
+	bool has_record, ready, leaving, healthy, was_alone, reports_notify;
 	uint8_t passed, defects; /* enum elect_check */
 	uint32_t run, seq;
 	uint16_t priority;
@@ -169,6 +170,34 @@ struct streak {
 	struct mono since, last; /* 0: none has arrived */
 };
 
+/* What another balancer had done with a VIP at the last evaluation. */
+struct rival {
+	uint32_t mark; /* a hash of its run and its last claim; 0: it has made none */
+	bool holds, notifies;
+};
+
+/* The repeats of the notify program for a VIP. */
+struct repeat {
+	bool is_notifying; /* see elect_set_notifying() */
+	bool is_owed, due;
+	struct mono late_at;   /* one is owed then; 0: none */
+	struct mono since;     /* the start of the schedule */
+	unsigned step;	       /* its next entry */
+	bool is_newcomer;      /* this node took the VIP when a balancer was already missing */
+	uint64_t highest_term; /* at the last evaluation */
+	struct rival rivals[ELECT_NODES_MAX]; /* indexed like elect.nodes */
+};
+
+/* The voters that this node does not hear. */
+struct missing {
+	unsigned all, lost; /* a lost one was not seen to end */
+	bool has_silent;    /* a lost one is a member */
+	bool is_in_doubt;   /* one was lost, and not all have been back for a while */
+	struct mono doubt_until;
+	uint64_t runs;		       /* a hash of the runs of all other balancers */
+	bool has_grown, has_restarted; /* since the last evaluation; the latter only in doubt */
+};
+
 struct vip {
 	struct elect_vip c;
 	uint32_t key;
@@ -200,6 +229,8 @@ struct vip {
 	struct mono defend_at;
 	struct mono yielded_at; /* 0 once the prober has the VIP, or this node can serve */
 	bool defend_due;
+
+	struct repeat repeat;
 
 	/* This node as a candidate and as a voter. */
 	bool withheld; /* see elect_set_withheld() */
@@ -248,6 +279,8 @@ struct elect {
 
 	bool begun;	       /* elect_start() was called, and no reload is in progress */
 	bool ever_begun;       /* the same, regardless of reloads */
+	bool has_decided;      /* an evaluation has completed */
+	bool was_alone;	       /* see elect_config */
 	bool had_quorum;       /* in this run or an earlier one */
 	bool has_unseen_peers; /* peers were configured that this node has never seen */
 	bool has_moved;	       /* its VOTER item had another address, which is `former_addr` */
@@ -285,6 +318,8 @@ struct elect {
 	struct mono vip_heard_at;    /* when another host last answered for a VIP; 0: never */
 	struct mono vip_probe_next;
 	bool vip_probe_due;
+
+	struct missing missing;
 
 	/* Syncing. */
 	bool synced, syncing;
@@ -355,6 +390,9 @@ void elect_count_voters(struct elect *e);
 
 /* --- quorum.c: quorum rules --- */
 
+/* A dead node whose record said "stopping" has left, even if its announcement was lost. */
+bool elect_has_left(const struct elect *e, const struct node *n);
+bool elect_majority_decides(const struct elect *e);
 /* Tests whether the gateway responded during this sync round, or is not needed for quorum. */
 bool elect_gateway_confirms(const struct elect *e);
 /* Counts the voters and the nodes in their joint quorum phase. */
@@ -450,6 +488,11 @@ void elect_on_grant(struct elect *e, struct node *from, struct span value);
 void elect_on_deny(struct elect *e, struct mono now, struct node *from, struct span value);
 void elect_decide_vote(struct elect *e, struct mono now, struct vip *v);
 void elect_on_claim(struct elect *e, struct node *from, struct span value);
+
+/* --- repeat.c: repeats of the notify program --- */
+
+void elect_track_missing(struct elect *e, struct mono now);
+void elect_decide_repeat(struct elect *e, struct mono now, struct vip *v);
 
 /* --- spread.c: even distribution --- */
 

@@ -35,11 +35,6 @@ static bool is_silent(const struct elect *e, const struct node *n)
 	return n->state == ELECT_DEAD ? !n->has_exited : e->isolated && n->state != ELECT_LEFT;
 }
 
-static bool majority_decides(const struct elect *e)
-{
-	return e->rule == ELECT_MAJORITY && e->quorum.voters > 2;
-}
-
 /* --- The candidate --- */
 
 /* Tests whether a silent balancer may hold the VIP. If the last known owner is this node or there
@@ -174,7 +169,7 @@ static void consider_yielding(
 /* Responds to a probe with an announcement, which shows the prober that this process runs. */
 static void on_probe(struct elect *e, struct mono now, struct vip *v, const struct node *from)
 {
-	if (!e->synced || majority_decides(e))
+	if (!e->synced || elect_majority_decides(e))
 		return;
 	consider_yielding(e, now, v, from);
 	if (!from || v->phase != PHASE_HOLDING || v->offer.to != 0 ||
@@ -187,7 +182,7 @@ static void on_probe(struct elect *e, struct mono now, struct vip *v, const stru
 void elect_on_link_packet(
 	struct elect *e, struct mono now, struct vip *v, struct node *from, enum elect_packet kind)
 {
-	bool is_announced = kind == ELECT_PACKET_ANNOUNCEMENT && !majority_decides(e);
+	bool is_announced = kind == ELECT_PACKET_ANNOUNCEMENT && !elect_majority_decides(e);
 
 	if (!from && kind != ELECT_PACKET_PROBE)
 		return;

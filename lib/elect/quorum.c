@@ -23,8 +23,12 @@ struct other {
 	bool left;  /* announced that it left, so it holds no VIP */
 };
 
-/* A dead node whose record said "stopping" has left, even if its announcement was lost. */
-static bool has_left(const struct elect *e, const struct node *n)
+bool elect_majority_decides(const struct elect *e)
+{
+	return e->rule == ELECT_MAJORITY && e->quorum.voters > 2;
+}
+
+bool elect_has_left(const struct elect *e, const struct node *n)
 {
 	if (!n->member)
 		return e->other_left;
@@ -44,7 +48,7 @@ static struct other find_other(const struct elect *e)
 		o.name = n->name[0] ? n->name : o.name;
 		o.heard = elect_is_heard(e, n);
 		o.alive = o.heard && n->state == ELECT_ALIVE;
-		o.left = !e->isolated && has_left(e, n);
+		o.left = !e->isolated && elect_has_left(e, n);
 		return o;
 	}
 	for (size_t i = 0; i < e->n_peers; i++)

@@ -8,11 +8,14 @@ enum {
 	FLAG_READY = 1, /* in sync, quorate, healthy and not stopping */
 	FLAG_LEAVING = 2,
 	FLAG_HEALTHY = 4,
+	FLAG_REPORTS_NOTIFY = 16, /* the node sets CLAIM_NOTIFIES */
+	FLAG_WAS_ALONE = 32,
 	FITNESS_VERSION = 1,
 	FITNESS_BYTES = 4,
 	CLAIM_HOLD = 1,
 	CLAIM_PINNED = 2,
 	CLAIM_ADD_FAILED = 4,
+	CLAIM_NOTIFIES = 8,
 };
 
 /* SYNCED has a nonce, a length, the record, and a term for each VIP. */
@@ -25,7 +28,8 @@ static uint8_t record_flags(const struct elect *e)
 	bool ready = elect_may_hold(e) && !e->stopping;
 
 	return (uint8_t)((ready ? FLAG_READY : 0) | (e->stopping ? FLAG_LEAVING : 0) |
-			 (e->healthy ? FLAG_HEALTHY : 0));
+			 (e->healthy ? FLAG_HEALTHY : 0) | FLAG_REPORTS_NOTIFY |
+			 (e->was_alone ? FLAG_WAS_ALONE : 0));
 }
 
 static uint8_t claim_flags(const struct vip *v)
@@ -33,7 +37,8 @@ static uint8_t claim_flags(const struct vip *v)
 	bool hold = v->phase == PHASE_HOLDING || (v->phase == PHASE_ADDING && v->on_interface);
 
 	return (uint8_t)((hold ? CLAIM_HOLD : 0) | (hold && v->pinned ? CLAIM_PINNED : 0) |
-			 (v->add_retry_at.us ? CLAIM_ADD_FAILED : 0));
+			 (v->add_retry_at.us ? CLAIM_ADD_FAILED : 0) |
+			 (v->repeat.is_notifying ? CLAIM_NOTIFIES : 0));
 }
 
 size_t elect_encode_record(struct elect *e, uint8_t *out)
@@ -68,6 +73,7 @@ size_t elect_encode_record(struct elect *e, uint8_t *out)
 void elect_drop_record(struct node *n)
 {
 	n->has_record = n->ready = n->leaving = n->healthy = n->was_ready = n->was_fit = false;
+	n->was_alone = n->reports_notify = false;
 	n->passed = n->defects = 0;
 	n->priority = ELECT_PRIORITY_FULL;
 	memset(n->claims, 0, sizeof(n->claims));
@@ -86,6 +92,7 @@ static void decode_claims(struct elect *e, struct node *n, struct wire_reader *r
 		c.hold = (flags & CLAIM_HOLD) && c.term <= ELECT_TERM_MAX;
 		c.pinned = flags & CLAIM_PINNED;
 		c.add_failed = flags & CLAIM_ADD_FAILED;
+		c.notifies = flags & CLAIM_NOTIFIES;
 		if (v && !r->failed)
 			n->claims[v - e->vips] = c;
 	}
@@ -119,6 +126,8 @@ bool elect_decode_record(struct elect *e, struct node *n, struct wire_reader *r)
 	n->ready = flags & FLAG_READY;
 	n->leaving = flags & FLAG_LEAVING;
 	n->healthy = flags & FLAG_HEALTHY;
+	n->reports_notify = flags & FLAG_REPORTS_NOTIFY;
+	n->was_alone = flags & FLAG_WAS_ALONE;
 	n->passed = n->defects = 0;
 	decode_claims(e, n, r, count);
 	decode_fitness(n, r);

@@ -15,6 +15,7 @@ const char *elect_cause_string(enum elect_cause cause)
 		[ELECT_PAUSED] = "this process was paused for too long",
 		[ELECT_STOPPING] = "stopping, and no other node takes it",
 		[ELECT_ADD_FAILED] = "it cannot be put on the interface",
+		[ELECT_REPEATED] = "repeated",
 	};
 
 	return (size_t)cause < sizeof(texts) / sizeof(texts[0]) ? texts[cause] : "?";

@@ -25,6 +25,9 @@ enum event_kind {
 	EVENT_REPLAY,	/* a: fault; an attacker replays a packet */
 	EVENT_ITEM,	/* a: check; a write must have reached all nodes */
 	EVENT_OVERLAP,	/* a: check; a split brain must have ended */
+	EVENT_REQUEST, /* a: node, b: run, c: VIP; a notify program's request reaches the provider */
+	EVENT_NOTIFIED, /* a: node, b: run; the notify program ends */
+	EVENT_RETRY,	/* a: node, b: run; a failed one is due again */
 	EVENT_SWEEP,	/* periodic check of the invariants */
 };
 

@@ -259,6 +259,14 @@ static void check_term(struct sim *s, struct node *node, uint32_t vip)
 	}
 }
 
+/* With the slow profile, an isolated owner alone needs longer than the usual limit. */
+static uint64_t overlap_limit_us(const struct sim *s)
+{
+	uint64_t isolated_us = UINT64_C(2000) * s->scenario.failure_timeout_ms;
+
+	return isolated_us > SIM_OVERLAP_US ? isolated_us : SIM_OVERLAP_US;
+}
+
 static void await_end_of_overlap(struct sim *s, uint32_t vip, uint32_t a, uint32_t b)
 {
 	struct check *c = s->check;
@@ -266,7 +274,7 @@ static void await_end_of_overlap(struct sim *s, uint32_t vip, uint32_t a, uint32
 
 	c->overlaps[i] =
 		(struct overlap){vip, a, b, s->now, s->nodes[a].since[vip], s->nodes[b].since[vip]};
-	agenda_put(&s->agenda, s->now + SIM_OVERLAP_US, EVENT_OVERLAP, i, 0, 0);
+	agenda_put(&s->agenda, s->now + overlap_limit_us(s), EVENT_OVERLAP, i, 0, 0);
 }
 
 /* Returns the other node if the cluster has always had these two voters, or else NULL. */
@@ -357,7 +365,7 @@ void check_overlap(struct sim *s, uint32_t i)
 	if (is_exclusive(s) ||
 		(network_clear_since(s, o->a, o->b, o->from) && know(s, a, b) && know(s, b, a)))
 		sim_fail(s, b, "answers for vip %u, and %s too, for %u ms", o->vip, a->name,
-			SIM_OVERLAP_US / 1000);
+			(unsigned)(overlap_limit_us(s) / 1000));
 }
 
 /* --- items --- */
@@ -468,6 +476,7 @@ void check_sweep(struct sim *s)
 		if (s->nodes[i].state == NODE_RUNNING)
 			sweep_node(s, &s->nodes[i]);
 	}
+	provider_watch(s);
 	if (s->scenario.quiet_ms > 0)
 		look_for_agreement(s);
 	agenda_put(&s->agenda, s->now + SWEEP_US, EVENT_SWEEP, 0, 0, 0);

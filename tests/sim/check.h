@@ -5,6 +5,7 @@
  *  - Packet loss of up to 20% never gets a node declared dead.
  *  - Under the majority rule, a split brain lasts at most 2.5 s, counting only time in which at
  *    least half of the packets arrive. Otherwise it may last as long as the partition.
+ *    The slow profile gets two failure timeouts.
  *    With alone_delay, it also excludes time in which an owner cannot reach the gateway.
  *  - A node that has not seen the other of two voters takes no VIP that the other answers for.
  *  - With alone_delay, the lone survivor of two serves, and a silent gateway costs it no VIP.
@@ -12,7 +13,8 @@
  *  - Under the majority rule, a VIP has one owner per term.
  *  - No datagram exceeds 1232 bytes (checked in network.c).
  *  - Without faults, a write reaches all nodes within 50 ms.
- *  - Five seconds after the last fault, all nodes agree on members, items, records and owners. */
+ *  - Five seconds after the last fault, all nodes agree on members, items, records and owners.
+ *  - Two minutes after the last fault, the provider points at an owner (checked in provider.c). */
 #ifndef SIM_CHECK_H
 #define SIM_CHECK_H
 

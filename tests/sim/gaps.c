@@ -116,6 +116,8 @@ static void run(struct sim *s, const struct gap *gap)
 	if (gap->failover_ms != 0 &&
 		(taken_at == 0 || (taken_at - begin) / 1000 > gap->failover_ms))
 		sim_fail(s, NULL, "no takeover within %u ms", gap->failover_ms);
+	s->on_hold = NULL;
+	provider_settle(s);
 }
 
 bool gaps_run(uint64_t first, uint64_t n)

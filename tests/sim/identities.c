@@ -230,6 +230,8 @@ bool identities_run(uint64_t first, uint64_t n)
 		wait_ms(&s, SETTLE_MS);
 		for (int i = 0; i < STEPS && !s.failure[0]; i++)
 			step(&s);
+		s.calm_since = s.now;
+		provider_settle(&s);
 		if (s.failure[0])
 			printf("# identities, seed %llu: %s\n", (unsigned long long)seed,
 				s.failure);

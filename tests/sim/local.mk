@@ -4,6 +4,7 @@ sim_sources = \
 	tests/sim/gaps.c tests/sim/gaps.h \
 	tests/sim/hosts.c tests/sim/hosts.h tests/sim/identities.c tests/sim/identities.h \
 	tests/sim/liveness.c tests/sim/main.c tests/sim/measure.c tests/sim/measure.h \
+	tests/sim/histories.c tests/sim/histories.h tests/sim/provider.c tests/sim/provider.h \
 	tests/sim/network.c tests/sim/network.h tests/sim/node.c tests/sim/node.h \
 	tests/sim/agenda.c tests/sim/agenda.h tests/sim/scenario.c tests/sim/scenario.h tests/sim/scenario_text.c \
 	tests/sim/sim.c tests/sim/sim.h tests/sim/vip.c tests/unit/lib/elect/invariants.c

@@ -9,11 +9,13 @@
  *         sim --hosts N           runs one seed of the host announcements; see hosts.c
  *         sim --identities FIRST N  runs N seeds that move and clone nodes; see identities.h
  *         sim --gaps FIRST N      runs N seeds of brief gaps and failovers; see gaps.h
+ *         sim --provider FIRST N  runs N histories with a failing provider; see histories.h
  *         sim --measure WHAT      prints measurements; see measure.h
  *
  * Exit status: 0 success, 1 an invariant failed, 64 usage error, 99 unreadable scenario.
  */
 #include "gaps.h"
+#include "histories.h"
 #include "hosts.h"
 #include "identities.h"
 #include "measure.h"
@@ -24,6 +26,7 @@
 #include <time.h>
 
 enum { CHECK_SEEDS = 10000, BATCH = 1000, IDENTITY_SHARE = 200, GAP_SHARE = 10 };
+enum { HISTORY_SHARE = 50 };
 
 struct total {
 	uint64_t seeds, failed, steps, packets, deaths, false_deaths;
@@ -165,6 +168,9 @@ static int check(const char *dir, uint64_t first, uint64_t n)
 		good = gaps_run(first, n / GAP_SHARE + 2);
 		t.failed += !good;
 		tests = test_line(tests, good, "gaps move no VIP, and failovers are on time");
+		good = histories_run(first, n / HISTORY_SHARE + 2);
+		t.failed += !good;
+		tests = test_line(tests, good, "the provider follows the owner");
 	}
 	tests = run_batches(first, n, &t, tests);
 	say_total(&t);
@@ -189,7 +195,8 @@ static int usage(void)
 {
 	fprintf(stderr,
 		"usage: sim --check DIR [N] | --seeds FIRST N | --seed N [-v] | --file FILE [-v] | "
-		"--write N | --hosts N | --identities FIRST N | --gaps FIRST N | --measure WHAT\n");
+		"--write N | --hosts N | --identities FIRST N | --gaps FIRST N | --provider FIRST "
+		"N | --measure WHAT\n");
 	return 64;
 }
 
@@ -210,6 +217,8 @@ int main(int argc, char **argv)
 		return !identities_run(number, strtoull(argv[3], NULL, 10));
 	if (strcmp(what, "--gaps") == 0 && argc > 3)
 		return !gaps_run(number, strtoull(argv[3], NULL, 10));
+	if (strcmp(what, "--provider") == 0 && argc > 3)
+		return !histories_run(number, strtoull(argv[3], NULL, 10));
 	if (strcmp(what, "--measure") == 0)
 		return measure(argv[2]) ? 0 : usage();
 	if (strcmp(what, "--file") == 0) {

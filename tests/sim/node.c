@@ -77,7 +77,8 @@ void node_forget_disk(struct node *node)
 {
 	node->stored_epoch = 0;
 	node->stored_bytes = 0;
-	node->served_alone = false;
+	node->has_lost_marker |= node->was_alone;
+	node->served_alone = node->was_alone = false;
 	node->named = 0;
 }
 
@@ -128,6 +129,7 @@ void node_start(struct sim *s, struct node *node)
 
 	BUG_ON(node->state == NODE_RUNNING || node->state == NODE_PAUSED);
 	node->run++;
+	node->notifier = (struct notifier){0};
 	node->resumed = resumed;
 	node->has_held = node->has_yielded = false;
 	node->is_released = prng_mix(node->id + node->run) & 1;

@@ -52,7 +52,8 @@ void node_move(struct sim *s, struct node *node, uint32_t vip, uint32_t to);
 /* --- vip.c: the election and the kernel's addresses --- */
 
 bool vip_start(struct sim *s, struct node *node, bool resumed);
-void vip_reload(struct sim *s, struct node *node); /* adds the late balancers as peers */
+void vip_reload(struct sim *s, struct node *node);  /* adds the late balancers as peers */
+void vip_upgrade(struct sim *s, struct node *node); /* hands the election to a new instance */
 void vip_event(struct sim *s, struct node *node, const struct gossip_event *event);
 void vip_drain(struct sim *s, struct node *node);
 void vip_look(struct sim *s, struct node *node); /* reports the node's isolation to its election */

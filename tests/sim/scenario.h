@@ -76,6 +76,7 @@ struct scenario {
 	uint32_t alone_ms; /* cluster.alone_delay; 0: the strict rule for two voters */
 	uint32_t drain_ms; /* the wait before a planned move */
 	uint32_t strict;   /* this many nodes, the first ones, have both settings turned off */
+	uint32_t routed;   /* 1: no ARP passes between the nodes */
 	uint32_t quiet_ms; /* time after the last fault by which all nodes must agree */
 	uint32_t n_faults;
 	struct fault faults[SIM_FAULTS_MAX];

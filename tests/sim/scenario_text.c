@@ -57,6 +57,7 @@ static const struct {
 	{"alone-ms", offsetof(struct scenario, alone_ms), 60000},
 	{"drain-ms", offsetof(struct scenario, drain_ms), 60000},
 	{"strict", offsetof(struct scenario, strict), SIM_NODES_MAX},
+	{"routed", offsetof(struct scenario, routed), 1},
 	{"quiet-ms", offsetof(struct scenario, quiet_ms), 60000},
 };
 

@@ -47,6 +47,7 @@ void sim_init(struct sim *s, const struct scenario *scenario, bool verbose)
 	for (uint32_t i = 0; i < s->n; i++)
 		node_init(s, &s->nodes[i], i);
 	check_init(s);
+	provider_init(s);
 	faults_plan(s);
 	s->calm_since = scenario->late > 0 ? RELOAD_US + LATE_US : START_US;
 	plan_starts(s);
@@ -120,6 +121,15 @@ static void step(struct sim *s, const struct event *e)
 	case EVENT_OVERLAP:
 		check_overlap(s, e->a);
 		break;
+	case EVENT_REQUEST:
+		provider_request(s, &s->nodes[e->a], e->b, e->c);
+		break;
+	case EVENT_NOTIFIED:
+		provider_notified(s, &s->nodes[e->a], e->b);
+		break;
+	case EVENT_RETRY:
+		provider_retry(s, &s->nodes[e->a], e->b);
+		break;
 	case EVENT_SWEEP:
 		check_sweep(s);
 		break;
@@ -146,7 +156,7 @@ bool sim_whole(struct sim *s, const struct scenario *scenario, bool verbose)
 	bool good;
 
 	sim_init(s, scenario, verbose);
-	good = sim_run(s, UINT64_MAX - 1);
+	good = sim_run(s, UINT64_MAX - 1) && provider_settle(s);
 	sim_release(s);
 	return good;
 }

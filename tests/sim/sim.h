@@ -11,6 +11,7 @@
 #include "base/prng.h"
 #include "elect/elect.h"
 #include "gossip/gossip.h"
+#include "provider.h"
 #include "scenario.h"
 
 enum {
@@ -87,6 +88,7 @@ struct node {
 	uint8_t *stored_items;
 	size_t stored_bytes;
 	bool served_alone;     /* since its host was booted */
+	bool was_alone;	       /* the same, but it outlasts a reboot */
 	bool other_left;       /* it served alone because the other voter left */
 	bool resumed;	       /* this run began with served_alone */
 	bool has_held;	       /* it has held a VIP in this run */
@@ -101,6 +103,9 @@ struct node {
 	uint64_t lease[SIM_VIPS_MAX]; /* when the VIP expires from its interface; 0: absent */
 	uint64_t since[SIM_VIPS_MAX]; /* when the VIP was added to its interface */
 	uint64_t term[SIM_VIPS_MAX];  /* term of each VIP that it holds */
+
+	struct notifier notifier;
+	bool has_lost_marker; /* it lost its disk while was_alone was set */
 
 	uint64_t bytes_out; /* all headers included */
 	uint32_t said;	    /* number of records published */
@@ -127,6 +132,7 @@ struct sim {
 	uint32_t faults_active;
 	uint64_t calm_since; /* when a fault last started or ended */
 	struct check *check;
+	struct provider provider;
 	struct sim_figures figures;
 	bool verbose;
 	char failure[256]; /* empty: none */

@@ -4,6 +4,7 @@
 #include "node.h"
 
 enum { GATEWAY_US = 800, HAND_OVER_US = 3000 };
+enum { RECORD_REPORTS_NOTIFY = 16 }; /* a flag in CLAIMS that 0.8.0 does not set */
 
 static void vip_ip(uint32_t vip, uint8_t ret[16])
 {
@@ -60,6 +61,18 @@ static void note_peers(struct sim *s, struct node *node)
 		node->named = names(s, node);
 }
 
+/* Records whether the node may take a VIP unnoticed, as the daemon does in the file `alone`. */
+static void note_alone(struct node *node)
+{
+	struct elect_quorum q;
+
+	elect_quorum(node->elect, &q);
+	if (q.rule == ELECT_NONE ? q.alive == q.voters : q.alive > 1)
+		node->was_alone = false;
+	else if ((q.voters == 2 || q.rule == ELECT_NONE) && q.in_sync && !node->stopping)
+		node->was_alone = true;
+}
+
 void vip_reload(struct sim *s, struct node *node)
 {
 	struct elect_peer peers[SIM_NODES_MAX];
@@ -87,6 +100,8 @@ bool vip_reaches_gateway(const struct sim *s, const struct node *node)
 
 bool vip_shares_link(const struct sim *s, const struct node *a, const struct node *b)
 {
+	if (s->scenario.routed)
+		return false;
 	return (network_hears(s, a->index, b->index) && network_hears(s, b->index, a->index)) ||
 	       (vip_reaches_gateway(s, a) && vip_reaches_gateway(s, b));
 }
@@ -136,7 +151,7 @@ void vip_set_failed(struct sim *s, struct node *node, unsigned failed)
 	elect_set_standing(node->elect, node_mono(s, node), failed);
 }
 
-bool vip_start(struct sim *s, struct node *node, bool resumed)
+static bool make_elect(struct sim *s, struct node *node, bool resumed)
 {
 	const struct scenario *c = &s->scenario;
 	struct elect_vip vips[SIM_VIPS_MAX] = {0};
@@ -157,6 +172,7 @@ bool vip_start(struct sim *s, struct node *node, bool resumed)
 		.peers = peers,
 		.vips = vips,
 		.n_vips = c->vips,
+		.was_alone = node->was_alone,
 	};
 
 	config.n_peers = fill_peers(s, node, peers);
@@ -172,8 +188,42 @@ bool vip_start(struct sim *s, struct node *node, bool resumed)
 	elect_set_drain(node->elect, node->index < c->strict ? 0 : c->drain_ms);
 	vip_set_failed(s, node, 0);
 	tell_voters(s, node);
+	return true;
+}
+
+bool vip_start(struct sim *s, struct node *node, bool resumed)
+{
+	if (!make_elect(s, node, resumed))
+		return false;
 	elect_start(node->elect, node_mono(s, node));
 	return true;
+}
+
+void vip_upgrade(struct sim *s, struct node *node)
+{
+	uint8_t state[ELECT_HANDOFF_MAX];
+	struct gossip_member m;
+	struct elect_quorum q;
+	size_t n;
+
+	if (node->state != NODE_RUNNING || node->stopping)
+		return;
+	elect_quorum(node->elect, &q);
+	if (!q.in_sync)
+		return;
+	sim_trace(s, node, "is upgraded");
+	n = elect_export(node->elect, state);
+	elect_free(node->elect);
+	BUG_ON(!make_elect(s, node, false));
+	for (size_t i = 0; gossip_member_at(node->gossip, i, &m); i++) {
+		vip_tell(s, node, m.id);
+		elect_record(node->elect, node_mono(s, node), m.id,
+			gossip_record(node->gossip, m.id, NODE_CLAIMS));
+	}
+	BUG_ON(!elect_import(node->elect, node_mono(s, node), span_of(state, n)));
+	provider_report(s, node);
+	elect_start(node->elect, node_mono(s, node));
+	node_drain(s, node);
 }
 
 static enum elect_state elect_state_of(enum gossip_state state)
@@ -269,6 +319,7 @@ void vip_look(struct sim *s, struct node *node)
 		elect_set_healthy(node->elect, node_mono(s, node), !self.yielded);
 	node->has_yielded = self.yielded;
 	note_peers(s, node);
+	note_alone(node);
 }
 
 /* Renews a VIP's lease, with a random delay because the kernel expires addresses late. */
@@ -306,6 +357,8 @@ static void hold(struct sim *s, struct node *node, const struct elect_event *eve
 	if (s->on_hold)
 		s->on_hold(s, node, vip);
 	elect_held(node->elect, node_mono(s, node), vip, true);
+	note_alone(node);
+	provider_taken(s, node, vip, false);
 }
 
 static void drop(struct sim *s, struct node *node, const struct elect_event *event)
@@ -316,6 +369,7 @@ static void drop(struct sim *s, struct node *node, const struct elect_event *eve
 	if (event->cause == ELECT_NO_QUORUM)
 		check_lost_quorum(s, node);
 	node->holds[vip] = false;
+	provider_dropped(s, node, vip);
 	/* After a handover, packets already on their way still reach the old owner. */
 	node->lease[vip] = event->cause == ELECT_HANDED_OVER ? s->now + HAND_OVER_US : 0;
 	check_owners(s);
@@ -351,7 +405,11 @@ static void act(struct sim *s, struct node *node, const struct elect_event *even
 	case ELECT_DROP:
 		drop(s, node, event);
 		break;
+	case ELECT_REPEAT:
+		provider_taken(s, node, (uint32_t)event->vip, true);
+		break;
 	case ELECT_PUBLISH:
+		node->notifier.repeats = event->value.p[1] & RECORD_REPORTS_NOTIFY;
 		gossip_publish(node->gossip, t, NODE_CLAIMS, event->value);
 		break;
 	case ELECT_VOTER:

@@ -343,6 +343,14 @@ const char *notifier_pending(const struct notifier *n, const char *vip)
 	return n && is_pending(n->running, vip) ? n->running->failure : NULL;
 }
 
+bool notifier_is_taking(const struct notifier *n, const char *vip)
+{
+	const struct change *c = n ? n->running : NULL;
+
+	return notifier_pending(n, vip) ||
+	       (c && is_state(c, "taken") && strcmp(value_of(c, "AEGISLB_VIP"), vip) == 0);
+}
+
 void notifier_hand_over(struct notifier *n)
 {
 	if (n)

@@ -10,6 +10,7 @@
 #ifndef CONTROL_CORE_NOTIFIER_H
 #define CONTROL_CORE_NOTIFIER_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -47,6 +48,10 @@ void notifier_add(struct notifier *n, const char *event, const struct notifier_v
 /* Returns NULL unless a `taken` event for this VIP has yet to succeed. Otherwise describes its last
  * failure, or returns "" before the first. `n` may be NULL. */
 const char *notifier_pending(const struct notifier *n, const char *vip);
+
+/* Tests whether a `taken` event for this VIP is pending, or still running although it is outdated.
+ * `n` may be NULL. */
+bool notifier_is_taking(const struct notifier *n, const char *vip);
 
 /* Gives up all `taken` events, because a new process now holds the VIPs. `n` may be NULL. */
 void notifier_hand_over(struct notifier *n);

@@ -93,7 +93,7 @@ def simulator(tmp_path_factory):
 
 
 @pytest.mark.parametrize("skipped, count", [(0, SEEDS), pytest.param(SEEDS, LONG_SEEDS, marks=pytest.mark.long)])
-@pytest.mark.parametrize("mode, divisor", [("--seeds", 1), ("--identities", 5), ("--gaps", 1)])
+@pytest.mark.parametrize("mode, divisor", [("--seeds", 1), ("--identities", 5), ("--gaps", 1), ("--provider", 2)])
 def test_the_invariants_hold_in_a_mixed_cluster(simulator, mode, divisor, skipped, count):
     output = run(simulator, mode, 1 + skipped // divisor, count // divisor)
     assert re.search(r"starts: [1-9]\d* new, [1-9]\d* old", output), output

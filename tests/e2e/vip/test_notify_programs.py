@@ -174,6 +174,17 @@ def test_a_successful_check_ends_the_wait(apis, tmp_path, error):
             for arguments in ([], [], ["--check"], [])] == [69, 69, 0, 0]
 
 
+@pytest.mark.parametrize("setup", ["cloud", "cloudflare"])
+def test_a_repeat_only_reads_if_the_provider_is_right(apis, tmp_path, setup):
+    provider, mock, settings = SETUPS[setup]
+    api = apis(mock())
+    assert run(tmp_path, provider, api, settings).returncode == 0
+    assert {request.method for request in api.requests} != {"GET"}
+    api.requests.clear()
+    assert run(tmp_path, provider, api, settings, CAUSE="repeated").returncode == 0
+    assert {request.method for request in api.requests} == {"GET"}
+
+
 def test_both_providers_follow_a_real_failover(towns, apis, tmp_path):
     cloudflare, cloud = new_cloudflare(), HetznerCloud(VIP)
     town = towns.make(balancers=3, cluster_more=f'notify = "{tmp_path}/notify";')

@@ -45,9 +45,31 @@ static void notify(struct vip *v, const struct vip_slot *s, const char *state, c
 	notifier_add(v->deps.notifier, "vip", vars);
 }
 
-void vip_notify_taken(struct vip *v, const struct vip_slot *s, enum elect_cause cause)
+void vip_report_notifying(struct vip *v, struct mono now)
+{
+	for (size_t i = 0; i < v->n_slots; i++)
+		elect_set_notifying(v->elect, now, i,
+			notifier_is_taking(v->deps.notifier, v->slots[i].conf->text));
+}
+
+void vip_notify_taken(
+	struct vip *v, const struct vip_slot *s, enum elect_cause cause, struct mono now)
 {
 	notify(v, s, "taken", v->deps.process->config->node, cause);
+	vip_report_notifying(v, now);
+}
+
+static void on_repeat(struct vip *v, const struct elect_event *e, struct mono now)
+{
+	const struct config_cluster *conf = &v->deps.process->config->cluster;
+	const struct vip_slot *s = &v->slots[e->vip];
+	const char *why = "running the notify program again, because another node may have run it";
+
+	if (!conf->notify && !conf->notify_command)
+		return;
+	vip_notify_taken(v, s, e->cause, now);
+	log_notice("vip", "%s: %s", s->text, why);
+	event_log_add(v->deps.event_log, "vip: %s: %s", s->text, why);
 }
 
 /* Publishes VIP ownership for nodes without VIPs, as many as fit in one record. */
@@ -79,7 +101,8 @@ static void on_hold(struct vip *v, const struct elect_event *e, struct mono now)
 	if (!ok)
 		return;
 	s->taken++;
-	vip_notify_taken(v, s, e->cause);
+	vip_monitor_alone(v);
+	vip_notify_taken(v, s, e->cause, now);
 	if (e->node != 0 && e->node != cluster_self(v->deps.cluster)) {
 		const char *from = name_of(v, e->node);
 
@@ -215,6 +238,9 @@ void vip_execute(struct vip *v, const struct elect_event *e, struct mono now)
 	case ELECT_ANNOUNCE:
 		if (v->slots[e->vip].held)
 			vip_address_announce(v, &v->slots[e->vip], now);
+		break;
+	case ELECT_REPEAT:
+		on_repeat(v, e, now);
 		break;
 	case ELECT_PUBLISH:
 		cluster_publish(cl, CLUSTER_RECORD_CLAIMS, e->value);

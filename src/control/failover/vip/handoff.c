@@ -53,6 +53,6 @@ bool vip_restore(struct vip *v, struct mono now, struct span saved)
 	pending = has_pending ? wire_u32(&r) : 0;
 	for (size_t i = 0; i < v->n_slots; i++)
 		if (v->slots[i].held && (pending >> i & 1))
-			vip_notify_taken(v, &v->slots[i], ELECT_CAUSE_NONE);
+			vip_notify_taken(v, &v->slots[i], ELECT_CAUSE_NONE, now);
 	return true;
 }

@@ -104,7 +104,7 @@ struct vip_waiter {
 };
 
 /* Whether and why this node last served without the other of two voters. */
-enum vip_alone { VIP_NOT_ALONE, VIP_OTHER_SILENT, VIP_OTHER_LEFT };
+enum vip_alone { VIP_NOT_ALONE, VIP_OTHER_SILENT, VIP_OTHER_LEFT, VIP_ALONE_BEFORE_BOOT };
 
 struct vip {
 	struct vip_deps deps;
@@ -221,7 +221,11 @@ void vip_complete_moves(struct vip *v, const struct vip_slot *s, bool ok, const 
 void vip_log_removed(struct vip *v, const struct vip_slot *s);
 
 /* Tells the notify program that this node holds the VIP. */
-void vip_notify_taken(struct vip *v, const struct vip_slot *s, enum elect_cause cause);
+void vip_notify_taken(
+	struct vip *v, const struct vip_slot *s, enum elect_cause cause, struct mono now);
+
+/* Tells lib/elect for which VIPs such a run is not over yet. */
+void vip_report_notifying(struct vip *v, struct mono now);
 
 /* Logs the release of a VIP to `node`, which is 0 without a successor. */
 void vip_log_released(struct vip *v, struct vip_slot *s, uint64_t node, enum elect_cause cause);
@@ -367,7 +371,7 @@ void vip_monitor_workers(struct vip *v, struct mono now);
 void vip_monitor_connectivity(struct vip *v, struct mono now);
 void vip_monitor_servers(struct vip *v, struct mono now);
 
-/* Save and load whether this node serves alone. A reboot invalidates the saved value. */
+/* Save and load whether this node serves alone. A reboot turns the saved value into VIP_ALONE_BEFORE_BOOT. */
 void vip_monitor_alone(struct vip *v);
 enum vip_alone vip_monitor_was_alone(struct vip *v);
 

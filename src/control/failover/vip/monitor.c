@@ -253,6 +253,8 @@ enum vip_alone vip_monitor_was_alone(struct vip *v)
 	if (n == strlen(boot) && memcmp(boot, kept, n) == 0)
 		v->alone_kept =
 			strcmp(kept + n, left_line) == 0 ? VIP_OTHER_LEFT : VIP_OTHER_SILENT;
+	else if (n > 0)
+		v->alone_kept = VIP_ALONE_BEFORE_BOOT;
 	return v->alone_kept;
 }
 
@@ -266,16 +268,18 @@ static bool is_any_probed(const struct vip *v)
 }
 
 /* Two nodes that stop together each see the other leave, yet neither may resume alone. A
- * stopping node therefore keeps an existing marker but writes no new one. */
+ * stopping node therefore keeps an existing marker but writes no new one. Without the quorum rule,
+ * one missing voter is enough to take a VIP unnoticed. */
 static enum vip_alone current_alone_state(const struct vip *v)
 {
 	bool stops = v->stopped || v->stops[0].done;
 	struct elect_quorum q;
 
 	elect_quorum(v->elect, &q);
-	if (q.alive > 1)
+	if (q.rule == ELECT_NONE ? q.alive == q.voters : q.alive > 1)
 		return VIP_NOT_ALONE;
-	if (q.voters != 2 || !q.in_sync || (q.other_left && stops) || is_any_probed(v))
+	if ((q.voters != 2 && q.rule != ELECT_NONE) || !q.in_sync || (q.other_left && stops) ||
+		is_any_probed(v))
 		return v->alone_kept;
 	return q.other_left ? VIP_OTHER_LEFT : VIP_OTHER_SILENT;
 }
@@ -287,7 +291,7 @@ void vip_monitor_alone(struct vip *v)
 	char boot[BOOT_ID_SIZE], text[BOOT_ID_SIZE + sizeof(left_line)] = "";
 
 	if (!store || (alone == v->alone_kept && store_error(store, alone_name) == 0) ||
-		!read_boot_id(boot))
+		alone == VIP_ALONE_BEFORE_BOOT || !read_boot_id(boot))
 		return;
 	v->alone_kept = alone;
 	if (alone != VIP_NOT_ALONE)

@@ -84,6 +84,7 @@ void vip_poll(struct vip *v, struct mono now)
 {
 	v->poll_at = mono_add_ms(now, v->poll_ms);
 	vip_monitor_connectivity(v, now);
+	vip_report_notifying(v, now);
 	if (v->track_failed_at.us != 0 || v->awaits_copies)
 		vip_monitor_health(v, now);
 }
@@ -189,7 +190,8 @@ static bool make_elect(struct vip *v, const struct config_cluster *resolved, str
 		.rule = conf->quorum == QUORUM_NONE ? ELECT_NONE : ELECT_MAJORITY,
 		.spread = conf->spread_vips,
 		.has_gateway = vip_gateway_find(v, now),
-		.resumed = alone != VIP_NOT_ALONE,
+		.resumed = alone == VIP_OTHER_SILENT || alone == VIP_OTHER_LEFT,
+		.was_alone = alone != VIP_NOT_ALONE,
 		.other_left = alone == VIP_OTHER_LEFT,
 		.run = (uint32_t)self->epoch,
 		.heartbeat_ms = conf->beat_ms,

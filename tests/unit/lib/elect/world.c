@@ -163,6 +163,9 @@ static void act(struct world *w, size_t node, const struct elect_event *ev)
 	case ELECT_ANNOUNCE:
 		n->announced[ev->vip]++;
 		break;
+	case ELECT_REPEAT:
+		n->repeats++;
+		break;
 	case ELECT_PUBLISH:
 		publish(w, node, ev->value);
 		break;

@@ -28,7 +28,7 @@ struct world_node {
 	bool has[WORLD_VIPS];
 	bool interface_broken;
 	bool has_exited; /* set by world_crash(), and reported with its death */
-	unsigned announced[WORLD_VIPS], drops[WORLD_VIPS], asked;
+	unsigned announced[WORLD_VIPS], drops[WORLD_VIPS], asked, repeats;
 	struct elect_event last_drop, last_hold, last_owner, moved;
 	bool was_moved, stopped;
 	unsigned quorum_news[2]; /* ELECT_QUORUM events: lost, won */

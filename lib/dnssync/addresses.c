@@ -121,6 +121,7 @@ static void survey_member(const struct dnssync *d, struct survey *s, const struc
 		struct dnssync_entry e = {.a.ip = p->ip,
 			.is_announced = true,
 			.has_exited = m->has_exited,
+			.marks_itself = m->is_live && status.names_digest == d->names_digest,
 			.grace_ms = m->is_drained ? 0 : LOST_MS + 1000 * stopping_s,
 			.port = p->port,
 			.has_tls = p->has_tls,
@@ -188,10 +189,14 @@ static void keep_history(struct dnssync_entry *e, const struct dnssync_entry *ol
 	e->heartbeat_at = old->heartbeat_at;
 }
 
-/* A lost member that still runs may be about to delete this node's records. */
+/* A lost member that still runs may be about to delete this node's records. One whose port replies
+ * probably gets replies too, and needless heartbeats would keep this node in DNS after its death. */
 static bool may_delete_ours(struct mono now, const struct dnssync_entry *e)
 {
-	return is_lost(e->a.standing) && (!e->has_exited || e->heartbeat_at.us != 0) &&
+	bool is_unreachable = !e->has_exited &&
+			      dnssync_has_passed(now, e->replied_at, PROBE_MS + FIRST_HEARTBEAT_MS);
+
+	return is_lost(e->a.standing) && (is_unreachable || e->heartbeat_at.us != 0) &&
 	       dnssync_has_passed(now, e->since, FIRST_HEARTBEAT_MS);
 }
 

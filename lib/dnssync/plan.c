@@ -87,6 +87,8 @@ static void plan_mark(struct dnssync *d, const struct draft *p, size_t i, bool o
 	bool beats = is_marked && (owes_heartbeat || old.heartbeat == 0) &&
 		     dnssync_first_name(d, r->ip) == p->name;
 
+	if (!e->is_own && e->marks_itself && !p->anchors[i])
+		return;
 	if (!is_marked || (e->is_own && dnssync_works(e) && (p->anchors[i] || beats)))
 		add_change(d, p, DNSSYNC_MARK, r, &mark);
 	else if (p->anchors[i])

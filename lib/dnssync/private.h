@@ -10,6 +10,7 @@ struct dnssync_entry {
 	struct dnssync_address a;
 	bool is_announced, is_own;
 	bool has_exited;
+	bool marks_itself; /* its member is live, and has the same names */
 	uint32_t grace_ms; /* for how long it may be lost without a sign of life */
 	uint16_t port;
 	bool has_tls;

@@ -7,7 +7,8 @@
 #include "net/addr.h"
 
 enum { JOB_VERSION = 1, JOB_NAMES_MAX = 100, JOB_RESOLVERS_MAX = 8 };
-enum { JOB_CHANGES_MAX = 200, JOB_COMMENT_MAX = 100 }; /* the limits of Cloudflare's free plan */
+enum { JOB_CHANGES_MAX = 200 }; /* the limit of Cloudflare's free plan */
+enum { JOB_COMMENT_MAX = 500 }; /* in bytes */
 
 /* A secret that is given either directly or as a file. */
 struct job_secret {

@@ -41,8 +41,8 @@ static bool is_below_apex(const json_t *listing, const char *apex, const char *n
 static bool append_address(json_t *records, const json_t *record, struct failure *f)
 {
 	const char *id = member(record, "id"), *address = member_or(record, "content", "");
-	AUTO_STRING comment =
-		text_format("%.*s", JOB_COMMENT_MAX, member_or(record, "comment", ""));
+	const char *comment = member_or(record, "comment", "");
+	size_t length = strnlen(comment, JOB_COMMENT_MAX);
 
 	if (!text_is_base64url(id) || !addr_parse_ip(address, &(struct addr){0}))
 		return fail(f, FAILURE_DNS, "Cloudflare has an invalid address record for %s",
@@ -50,11 +50,13 @@ static bool append_address(json_t *records, const json_t *record, struct failure
 	if (json_array_size(records) == ADDRESSES_RECORDS_MAX)
 		return fail(f, FAILURE_DNS, "%s has more than %d address records",
 			member_or(record, "name", ""), ADDRESSES_RECORDS_MAX);
-	text_make_printable(comment);
-	json_array_append_new(records,
-		must(json_pack("{ss ss sI sb ss}", "id", id, "address", address, "ttl",
-			json_integer_value(json_object_get(record, "ttl")), "proxied",
-			json_is_true(json_object_get(record, "proxied")), "comment", comment)));
+	while ((comment[length] & 0xc0) == 0x80) /* keeps the last UTF-8 character whole */
+		length--;
+	json_array_append_new(
+		records, must(json_pack("{ss ss sI sb ss%}", "id", id, "address", address, "ttl",
+				 json_integer_value(json_object_get(record, "ttl")), "proxied",
+				 json_is_true(json_object_get(record, "proxied")), "comment",
+				 comment, length)));
 	return true;
 }
 

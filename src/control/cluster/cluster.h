@@ -146,6 +146,9 @@ uint64_t cluster_node_id(const struct cluster *cl, const char *node_name);
 bool cluster_enabled(const struct cluster *cl);
 const char *cluster_state_name(enum cluster_state state);
 
+/* Tests whether a member is live, and has not stopped confirming that it hears this node. */
+bool cluster_is_in_contact(const struct cluster *cl, const struct cluster_member *m);
+
 /* Returns this node's own connectivity. */
 struct gossip_self cluster_connectivity(const struct cluster *cl);
 

@@ -196,6 +196,14 @@ const char *cluster_state_name(enum cluster_state state)
 	return names[state];
 }
 
+bool cluster_is_in_contact(const struct cluster *cl, const struct cluster_member *m)
+{
+	struct gossip_member g;
+
+	return cluster_is_live(m) && gossip_find(cl->gossip, m->id, &g) &&
+	       (g.hears_us || !g.observed);
+}
+
 struct gossip_self cluster_connectivity(const struct cluster *cl)
 {
 	struct gossip_self self;

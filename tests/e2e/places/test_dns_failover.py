@@ -9,7 +9,7 @@ import time
 import pytest
 
 from harness.clock import Clock
-from harness.lab import SLOW, assert_within, inside, wait_until
+from harness.lab import SLOW, assert_within, inside, send_signal, wait_until
 from harness.labs.cluster.dns_failover_lab import APEX, NAMES, WILDCARD, Places
 from harness.peers.api_mocks import Api, webhook
 from harness.peers.cloudflare import Cloudflare
@@ -34,7 +34,7 @@ def hang(_, node):
 
 @pytest.mark.parametrize("fail", [lose_power, hang])
 def test_dead_member_leaves_dns_and_returns(towns, fail):
-    places = Places(towns, ttl=120, comment="the second rented server")
+    places = Places(towns, ttl=120, comment="Büro")
     first, second = places.start()
     began = time.monotonic()
     fail(places, second)
@@ -42,7 +42,7 @@ def test_dead_member_leaves_dns_and_returns(towns, fail):
     elapsed = places.written("delete")[-1].time - began
     assert f"dns_failover: {second.address} was removed from {APEX}: lb-02 does not respond" in first.events()
     assert f"DNS {APEX}: {first.address} (lb-01); not in DNS: {second.address} (lb-02 does not" in first.ctl()
-    assert places.cloudflare.find(APEX)[0]["comment"].endswith(" lb-01; the second rented server")
+    assert places.cloudflare.find(APEX)[0]["comment"].endswith(" lb-01; Büro")
 
     second.kill()
     places.town.weather.heal()
@@ -59,13 +59,13 @@ def test_dead_member_leaves_dns_and_returns(towns, fail):
 
 def test_restart_that_waits_for_a_connection_changes_nothing(towns):
     places = Places(towns)
-    first, second = places.start(graceful_stop="25s")
+    first, second = places.start(graceful_stop="20s")
     before = len(places.cloudflare.changes)
     with second.connect():
         began = time.monotonic()
         second.send(signal.SIGTERM)
         assert second.exit_status(40) == 0
-    assert time.monotonic() - began > 24
+    assert time.monotonic() - began > 19
     second.start()
     reads = len(places.reads())
     wait_until(lambda: len(places.reads()) > reads and "(lb-02)" in second.summary(), 20, "a read")
@@ -78,10 +78,29 @@ def test_blocked_cluster_port_changes_nothing_until_the_member_dies(towns):
     before = len(places.cloudflare.changes)
     block_cluster_port(places, second)
     places.town.wait_state(second.name, "dead")
-    time.sleep(25)
+    time.sleep(20)
     assert places.cloudflare.changes[before:] == []
+    began = time.monotonic()
     second.kill()
     places.wait_for(first)
+    assert_within(places.written("delete")[-1].time - began, 30, "the removal")
+
+
+def test_hot_upgrade_keeps_a_drain_and_changes_nothing(towns):
+    places = Places(towns)
+    first, second = places.start()
+    first.ctl("drain", first.name)
+    places.wait_for(second, seconds=30)
+    before, pids = len(places.cloudflare.changes), [node.pid for node in places.nodes]
+    for node in places.nodes:
+        node.ctl("upgrade")
+        towns.stack.callback(send_signal, node.main_pid(), signal.SIGKILL)
+    assert not {node.main_pid() for node in places.nodes} & set(pids)
+    expected = f"{second.address} (lb-02); not in DNS: {first.address} (lb-01 is drained)"
+    wait_until(lambda: [node.summary() for node in places.nodes] == [expected] * 2, 20, "the new processes' reads")
+    assert places.cloudflare.changes[before:] == []
+    second.ctl("ready", first.name)
+    places.wait_for(first, second)
 
 
 def test_members_that_cannot_reach_each_other_both_stay(towns):
@@ -89,7 +108,7 @@ def test_members_that_cannot_reach_each_other_both_stay(towns):
     first, second = places.start()
     before = len(places.written("patch"))
     places.town.weather.split([first.name], [second.name])
-    wait_until(lambda: len(places.written("patch")) >= before + 2 * 2 * len(NAMES), 60, "two heartbeats of each")
+    wait_until(lambda: len(places.written("patch")) >= before + 4, 60, "two heartbeats of each")
     places.wait_for(first, second)
     assert len(places.written("delete")) <= len(NAMES)  # a loaded machine may be late for the first heartbeat
 

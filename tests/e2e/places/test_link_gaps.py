@@ -13,9 +13,11 @@ import pytest
 
 from harness.lab import SLOW, assert_within, inside, wait_until
 from harness.labs.cluster.forward_lab import A, B, C, Handler
-from harness.labs.cluster.places_lab import places_labs, problems
+from harness.labs.cluster.places_lab import places_labs, problems, public
 from harness.peers.api_mocks import Api, webhook
+from harness.peers.cloudflare import Cloudflare
 
+ZONE = "aegisagent.ai"
 SITES = {A: "spread = true; sticky = true;", B: 'nodes = ["lb-02"];', C: ""}
 INTERNET_S = float(os.environ.get("AEGISLB_INTERNET_S", "900"))  # for each of four pairs
 ENVIRONMENT = ("running_as_root", "descriptors_low", "memory_lock_limit", "certificate")
@@ -135,16 +137,24 @@ def make_gaps(lab, seed, ends):
 def test_hour_of_internet(labs):
     """Four pairs share the hour. The link has 1 % loss, and gaps of up to 2 s."""
     pairs = [labs(SITES, round_trip_ms=30, loss=0.01) for _ in range(4)]
-    hooks = []
-    for lab in pairs:
+    hooks, providers = [], [Cloudflare(None, None, [ZONE]) for _ in pairs]
+    for lab, provider in zip(pairs, providers):
+        token = lab.secret("token", Cloudflare.TOKEN)
         for node in lab.nodes:
+            provider.listen(lab.town.machine(node.name))
+            provider.add_address(ZONE, node.changes["link"])
+            node.changes["public"] = public(node.changes["link"], node.address)
+            provider.add_address(ZONE, node.address)
+            node.changes["top"] += (f'dns_failover = {{ names = ["{ZONE}"]; token_file = "{token}";'
+                                    f' api_url = "{provider.url}"; }};')
             with inside(lab.town.machine(node.name)):
                 hooks.append(Api(webhook))
             node.changes["top"] += f'alerts = {{ targets = ( {{ type = "webhook"; url = "{hooks[-1].url}"; }} ); }};'
         lab.start()
     plans = [[(at, *visitor) for at in lab.nodes for visitor in [
         (B, (), lab.nodes[1]), *((A, lab.cookie(at, of), of) for of in lab.nodes)]] for lab in pairs]
-    ends = time.monotonic() + INTERNET_S
+    wait_until(lambda: all(record["comment"] for each in providers for record in each.records), 30, "the marks")
+    marked, ends = time.monotonic(), time.monotonic() + INTERNET_S
     with concurrent.futures.ThreadPoolExecutor(32) as pool:
         gaps = [pool.submit(make_gaps, lab, seed, ends) for seed, lab in enumerate(pairs)]
         visits = [[pool.submit(visit, lab, *visitor, ends) for visitor in plan] for lab, plan in zip(pairs, plans)]
@@ -153,11 +163,13 @@ def test_hour_of_internet(labs):
         assert [failure for v in of_pair for failure in v.result()[1]] == []
         assert lab.deliveries("/post") == {path: 1 for v in of_pair for path in v.result()[0]}
         assert [line for node in lab.nodes for _, line in node.lines("dead|eject")] == []
+    assert [change for provider in providers for change in provider.changes if change.time > marked] == []
+    print("reads of each zone:", [sum(call.time > marked for call in provider.calls) for provider in providers])
 
     def alerts():
         return [r.body for hook in hooks for r in hook.requests if not r.body["kind"].startswith(ENVIRONMENT)]
     assert alerts() == []
     pairs[0].nodes[1].send(signal.SIGKILL)
     wait_until(alerts, 60, "an alert, which shows that the webhook works")
-    for hook in hooks:
-        hook.end()
+    for server in hooks + providers:
+        server.end()

@@ -41,7 +41,7 @@ void dns_failover_update(struct dns_failover *f, struct mono now)
 		const struct cluster_member *m = cluster_member_at(cl, i);
 
 		members[i] = (struct dnssync_member){.name = m->name,
-			.is_live = m->self || cluster_is_live(m),
+			.is_live = m->self || cluster_is_in_contact(cl, m),
 			.has_exited = m->state == CLUSTER_LEFT || m->has_exited,
 			.is_drained = dns_failover_is_drained(f, m->name),
 			.is_private = m->has_digest && m->public_addresses.n == 0,

@@ -14,6 +14,7 @@ struct dns_pass {
 	struct acme_helper *helper; /* NULL: no pass is running */
 	struct config_lease *lease;
 	bool is_changing, has_result, has_error;
+	bool is_conflict; /* another member has changed the records first */
 	unsigned retry_after_s;
 };
 
@@ -24,7 +25,7 @@ struct dns_failover {
 	/* These belong to one list of names. */
 	struct dnssync *sync; /* NULL: this node changes no records */
 	struct dns_pass pass;
-	json_t *zones;			     /* by name: the id of its zone */
+	json_t *zones; /* by name: the id of its zone */
 	struct mono zones_expire_at;
 	json_t *name_errors;		     /* by name: why it cannot be managed */
 	char error[DNS_FAILOVER_ERROR_SIZE]; /* of the last pass that failed */

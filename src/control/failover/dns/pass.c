@@ -8,6 +8,7 @@
 
 #include <errno.h>
 
+enum { CONFLICTS_MAX = 4 };
 enum { ZONES_MS = 3600000 }; /* a name may have moved to another zone */
 enum { JOB_TIMEOUT_MS = 20000 + 1000 * CONFIG_DNS_FAILOVER_NAMES_MAX };
 
@@ -23,13 +24,15 @@ void dns_pass_cancel(struct dns_failover *f)
 static void end_pass(struct dns_failover *f, enum dnssync_result result)
 {
 	bool was_failing = f->is_failing;
+	/* A single failure is no fault, unless nothing has worked yet. */
+	unsigned tolerated =
+		f->pass.is_conflict && !was_failing ? CONFLICTS_MAX : f->read_wall_us != 0;
 	struct mono now = mono_now();
 
 	dnssync_end(f->sync, now, result, f->pass.retry_after_s);
 	dns_pass_cancel(f);
 	dns_failover_publish(f, now);
-	/* A single failure is no fault, unless nothing has worked yet. */
-	f->is_failing = dnssync_failures(f->sync) > (f->read_wall_us ? 1U : 0U);
+	f->is_failing = dnssync_failures(f->sync) > tolerated;
 	if (f->is_failing == was_failing)
 		return;
 	if (was_failing)
@@ -147,6 +150,7 @@ static void on_event(void *arg, const json_t *event)
 	if (strcmp(kind, "error") != 0)
 		return;
 	f->pass.has_error = true;
+	f->pass.is_conflict = strcmp(json_text_of(event, "kind"), "conflict") == 0;
 	f->pass.retry_after_s = (unsigned)json_integer_value(json_object_get(event, "retry_after"));
 	snprintf(f->error, sizeof(f->error), "%s", json_text_of(event, "message"));
 }

@@ -71,7 +71,8 @@ enum announcements_lookup {
 enum announcements_lookup announcements_find_listener(const struct announcements *s,
 	const struct cluster_member *m, const char *name, struct announcements_endpoint *ret);
 
-/* Tests whether this node routes a host without a certificate, while the member has one for it. */
+/* Tests whether this node routes a host without a certificate, while the member has one for it. A lack on
+ * both sides does not count. */
 bool announcements_lack_certificate_of(
 	const struct announcements *s, const struct cluster_member *m);
 

@@ -17,10 +17,9 @@ static bool has_certificate(struct span announcement, const char *pattern)
 	return false;
 }
 
-bool announcements_lack_certificate_of(
-	const struct announcements *s, const struct cluster_member *m)
+static bool lacks_any(struct span announcement, struct span other)
 {
-	struct wire_reader r = announcement_open(span_of(s->own, s->own_bytes));
+	struct wire_reader r = announcement_open(announcement);
 	struct announced_listener l;
 	struct announced_host h;
 	unsigned n = 0;
@@ -29,7 +28,15 @@ bool announcements_lack_certificate_of(
 		for (struct wire_reader hosts = wire_read(l.hosts);
 			announcement_next_host(&hosts, &h);)
 			if (!(h.flags & ANNOUNCED_CERTIFICATE) && n++ < LACKING_COMPARED_MAX &&
-				has_certificate(announcements_of(s, m), h.pattern))
+				has_certificate(other, h.pattern))
 				return true;
 	return false;
+}
+
+bool announcements_lack_certificate_of(
+	const struct announcements *s, const struct cluster_member *m)
+{
+	struct span own = span_of(s->own, s->own_bytes), other = announcements_of(s, m);
+
+	return lacks_any(own, other) && !lacks_any(other, own);
 }

@@ -61,6 +61,9 @@ class PublicNode(Node):
         assert result.returncode == status, result
         return result.stdout + result.stderr
 
+    def main_pid(self):
+        return int(re.search(r"(?m)^Pid: (\d+)", self.ask("show info"))[1])
+
     def problems(self, prefix="dns_"):
         """Returns the texts by kind and subject."""
         listed = json.loads(self.ask("show problems json"))["problems"]
@@ -97,7 +100,7 @@ class Places:
                 self.cloudflare.add_address(name, node.address, **fields)
 
     def start(self, **changes):
-        """Starts all nodes, and waits until each has marked its own records."""
+        """Starts all nodes, and waits until their records are marked."""
         self.town.start(**changes)
         wait_until(lambda: all(self.is_marked_by(node) for node in self.nodes), 40, "the marks")
         return self.nodes
@@ -105,7 +108,7 @@ class Places:
     def is_marked_by(self, node):
         records = [record for name in NAMES for record in self.cloudflare.find(name, node.address)]
         return len(records) == len(NAMES) and all(
-            re.match(rf"aegislb \w{{8}}/[1-9]\d* {node.name}\b", record["comment"] or "") for record in records)
+            re.match(rf"aegislb \w{{8}}/\d+ {node.name}\b", record["comment"] or "") for record in records)
 
     def wait_for(self, *addresses, seconds=60):
         """Waits until all names have exactly these addresses, or those of these nodes."""

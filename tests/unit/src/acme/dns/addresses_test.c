@@ -35,14 +35,14 @@ Test(acme_addresses, invalid_address_is_an_error_and_is_not_skipped)
 	cr_expect_null(addresses_select(listing, NULL, "a.test", &f));
 }
 
-Test(acme_addresses, comment_is_short_and_printable)
+Test(acme_addresses, long_comment_is_cut_between_characters)
 {
 	json_auto_t *listing = json_pack("[o]", record("A", "a.test", "192.0.2.1"));
-	AUTO_STRING comment = text_format("%99s\xc3\xa4", "");
+	AUTO_STRING comment = text_format("%497s\xc3\xa4\xc3\xa4", "");
 	json_auto_t *records = NULL;
 	struct failure f;
 
 	json_object_set_new(json_array_get(listing, 0), "comment", json_string(comment));
 	records = addresses_select(listing, NULL, "a.test", &f);
-	cr_expect_str_eq(member(json_array_get(records, 0), "comment") + 98, " ?");
+	cr_expect_str_eq(member(json_array_get(records, 0), "comment") + 496, " \xc3\xa4");
 }

@@ -100,9 +100,11 @@ class Places:
                 self.cloudflare.add_address(name, node.address, **fields)
 
     def start(self, **changes):
-        """Starts all nodes, and waits until their records are marked."""
-        self.town.start(**changes)
-        wait_until(lambda: all(self.is_marked_by(node) for node in self.nodes), 40, "the marks")
+        """Starts the nodes from the last to the first, so that the first has read the marks of all."""
+        for node in reversed(self.nodes):
+            node.start(**changes)
+            wait_until(lambda: self.is_marked_by(node), 40, "the marks")
+        self.town.wait_together()
         return self.nodes
 
     def is_marked_by(self, node):

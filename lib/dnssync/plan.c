@@ -4,6 +4,7 @@
 #include "dnssync/private.h"
 
 enum {
+	AUTOMATIC_TTL = 1,
 	DEFAULT_TTL_S = 60,
 	STEADY_MS = 15000, /* a member that keeps crashing is not added each time it starts */
 	PROPAGATION_MS = 10000,
@@ -95,16 +96,29 @@ static void plan_mark(struct dnssync *d, const struct draft *p, size_t i, bool o
 		add_change(d, p, DNSSYNC_MARK, r, NULL);
 }
 
-/* A new record has the TTL and the proxy setting of the others, preferably of one of its type. */
-static struct dnssync_record new_record(const struct dnssync_name *name, struct dnssync_ip ip)
+static bool has_proxied_name(const struct dnssync *d)
 {
-	struct dnssync_record r = {.ip = ip, .ttl = DEFAULT_TTL_S};
+	for (size_t i = 0; i < d->config.n_names; i++)
+		if (d->names[i].n > 0 && d->names[i].records[0].is_proxied)
+			return true;
+	return false;
+}
+
+/* A new record has the TTL and the proxy setting of the others, preferably of one of its type. A name's
+ * first record must not publish an address that the proxy hides for another name. */
+static struct dnssync_record new_record(
+	const struct dnssync *d, const struct dnssync_name *name, struct dnssync_ip ip)
+{
+	struct dnssync_record r = {
+		.ip = ip, .ttl = AUTOMATIC_TTL, .is_proxied = has_proxied_name(d)};
 
 	for (size_t i = 0; i < name->n; i++)
 		if (i == 0 || is_same_family(name->records[i].ip, ip)) {
 			r.ttl = name->records[i].ttl;
 			r.is_proxied = name->records[i].is_proxied;
 		}
+	if (r.ttl == AUTOMATIC_TTL && !r.is_proxied)
+		r.ttl = DEFAULT_TTL_S;
 	return r;
 }
 
@@ -122,7 +136,7 @@ static void plan_additions(struct dnssync *d, const struct draft *p)
 		if (!serves(e) || room == 0 || dnssync_find(p->name, e->a.ip) ||
 			(is_served && !dnssync_has_passed(p->now, e->since, STEADY_MS)))
 			continue;
-		r = new_record(p->name, e->a.ip);
+		r = new_record(d, p->name, e->a.ip);
 		mark = mark_for(d, e);
 		add_change(d, p, DNSSYNC_ADD, &r, &mark);
 		room--;

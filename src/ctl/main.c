@@ -435,7 +435,7 @@ static int run_host_state(const struct call *c)
 	return result;
 }
 
-/* Only a cluster with DNS failover can drain a node. */
+/* Only a member with public addresses can be drained. One that is off may not show them. */
 static bool is_node(const struct call *c, enum client_status *ret_status)
 {
 	const json_t *members;
@@ -445,10 +445,14 @@ static bool is_node(const struct call *c, enum client_status *ret_status)
 
 	*ret_status = client_run(c->socket, "show cluster json", &answer);
 	cluster = *ret_status == CLIENT_OK ? json_loads(answer, 0, NULL) : NULL;
-	members = json_object_get(cluster, "dns_failover") ? json_object_get(cluster, "members")
-							   : NULL;
-	for (size_t i = 0; i < json_array_size(members); i++)
-		is_found |= text_eq(field_string(json_array_get(members, i), "name"), c->words[1]);
+	members = json_object_get(cluster, "members");
+	for (size_t i = 0; i < json_array_size(members); i++) {
+		const json_t *m = json_array_get(members, i);
+
+		is_found |= text_eq(field_string(m, "name"), c->words[1]) &&
+			    (json_object_get(m, "public_addresses") ||
+				    json_object_get(cluster, "dns_failover"));
+	}
 	json_decref(cluster);
 	free(answer);
 	return is_found;

@@ -78,7 +78,8 @@ void readable_check(const struct config *c, const struct readable_visitor *repor
 {
 	const char *const acme_files[] = {c->cluster.tls_keys.path, c->acme.ca,
 		c->acme.dns.token_file, c->acme.eab.hmac_key_file,
-		text_eq(c->dns_failover.token_file, c->acme.dns.token_file)
+		c->cluster.n_public_addresses == 0 ||
+				text_eq(c->dns_failover.token_file, c->acme.dns.token_file)
 			? NULL
 			: c->dns_failover.token_file};
 

@@ -2,6 +2,7 @@
 #include "config/schema/acme.h"
 #include "config/schema/groups.h"
 
+#include <limits.h>
 #include <string.h>
 
 static void read_names(struct config_reader *r, const config_setting_t *s, void *to)
@@ -23,13 +24,22 @@ static void read_names(struct config_reader *r, const config_setting_t *s, void 
 	}
 }
 
+/* A member without a public address, such as one at home, need not have the token. */
+static void read_token_file(struct config_reader *r, const config_setting_t *s, void *to)
+{
+	if (r->config->cluster.n_public_addresses > 0)
+		return config_read_secret_path(r, s, to);
+	config_read_path(r, s, PATH_MAX - 1, "a file", to);
+	config_need(r->errors, NEED_SECRET, *(const char **)to);
+}
+
 static const struct config_key keys[] = {
 	{.name = "names",
 		.type = CONFIG_OWN,
 		.read = read_names,
 		.required = true,
 		.expected = "a list of DNS names"},
-	CONFIG_KEY_OWN("token_file", config_dns_failover, token_file, config_read_secret_path),
+	CONFIG_KEY_OWN("token_file", config_dns_failover, token_file, read_token_file),
 	CONFIG_KEY_TEXT("api_url", config_dns_failover, api_url, CONFIG_API_URL_MAX,
 		config_is_api_url, "a URL", .secret = SECRET_URL_TOKENS),
 	{0},

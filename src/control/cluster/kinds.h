@@ -31,7 +31,7 @@
 	ROW(CLUSTER_RECORD_SHARED, 320, 2)	  /* status and proposal: lib/rollout/records.h */ \
 	ROW(CLUSTER_RECORD_SHARED_INDEX, 322, 1)  /* announces the index of the history */         \
 	ROW(CLUSTER_RECORD_BROKEN_HOSTS, 328, 1)  /* monitoring/broken_hosts/record.h */           \
-	ROW(CLUSTER_RECORD_DNS_FAILOVER, 336, 1)  /* lib/dnsfailover/status.h */
+	ROW(CLUSTER_RECORD_DNS_FAILOVER, 336, 1)  /* lib/dnssync/status.h */
 
 /* Message types (u8). Those below 16 belong to lib/elect. */
 #define CLUSTER_MESSAGES(ROW)                                                                      \

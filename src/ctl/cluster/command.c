@@ -383,8 +383,10 @@ static int run_token(const struct request *q)
 	if (advertise[0] && !q->address ? !add_advertised_address(advertise, &all)
 					: !add_own_address(q, &all))
 		return EXIT_FAILURE;
-	if (all.fields[TOKEN_LAYOUT][0])
-		places_read_hosts(q->file, &all);
+	if (all.fields[TOKEN_LAYOUT][0] && !places_read_hosts(q->file, &all) &&
+		!all.fields[TOKEN_PUBLIC][0])
+		return refuse(EXIT_FAILURE, "a token must list this machine's private sites, but "
+					    "its configuration does not load; see \"aegislb -c\"");
 	if (q->is_admin || q->options.fields[TOKEN_SHARED][0])
 		return offer_token(q, &all, own);
 	print_tokens(&all);

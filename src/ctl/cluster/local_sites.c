@@ -159,17 +159,28 @@ static void put_host(struct token *t, enum token_field field, const char *host)
 			t, field, strlen(t->fields[field]) > HOSTS_BYTES ? "..." : host);
 }
 
-/* Returns the host of a route without `nodes` and `allow` that has `s` as a server beyond loopback, or NULL. */
-static const char *host_of_remote_server(
-	const struct effective *e, const struct effective_setting *s)
+static bool has_remote_server(const struct effective *e, const char *backend)
 {
-	const struct effective_setting *use = is_local(s->value) ? NULL : find_use(e, s);
-	const char *host = use ? route_value(e, use, "host") : NULL;
+	for (const struct effective_setting *s = e->all; s < e->all + e->n; s++)
+		if (text_eq(s->key, "address") && text_starts(s->path, "backends[") &&
+			!is_local(s->value) && text_eq(value_in(e, s, 1, "name"), backend))
+			return true;
+	return false;
+}
 
-	if (!use || route_value(e, use, "nodes") || route_value(e, use, "allow") ||
-		value_in(e, use, 1, "allow") || !has_visitors(e, use))
+/* If the setting sends all visitors to a server beyond loopback, returns the host, or else the listener. */
+static const char *find_exposure(const struct effective *e, const struct effective_setting *s)
+{
+	const char *host;
+
+	if (!text_starts(s->path, "listeners[") || !text_ends(s->key, "backend") ||
+		route_value(e, s, "nodes") || route_value(e, s, "allow") ||
+		value_in(e, s, 1, "allow") || !has_remote_server(e, s->value) ||
+		!has_visitors(e, s))
 		return NULL;
-	return host ? host : "*";
+	host = route_value(e, s, "host");
+	host = host ? host : route_value(e, s, "sni");
+	return host ? host : value_in(e, s, 1, "name");
 }
 
 void local_sites_put_hosts(const struct effective *e, struct token *t)
@@ -179,7 +190,7 @@ void local_sites_put_hosts(const struct effective *e, struct token *t)
 
 		if (host && !text_ends(t->fields[TOKEN_HOSTS], "...") && has_visitors(e, s))
 			put_host(t, TOKEN_HOSTS, host);
-		if (!t->fields[TOKEN_PUBLIC][0] && (host = host_of_remote_server(e, s)))
+		if (!t->fields[TOKEN_PUBLIC][0] && (host = find_exposure(e, s)))
 			put_host(t, TOKEN_PRIVATE_HOSTS, host);
 	}
 }

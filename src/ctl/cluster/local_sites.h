@@ -21,8 +21,8 @@ void local_sites_print_private(const struct effective *e, const struct token *t)
 void local_sites_put_hosts(const struct effective *e, struct token *t);
 
 #define LOCAL_SITES_PRIVATE_ADVICE                                                                 \
-	"It would connect to the servers of these sites itself,\n"                                 \
-	"and so publish them. On the private machine, give each site `nodes` or `allow` with\n"    \
+	"It would connect to the servers of these sites or listeners itself,\n"                    \
+	"and so publish them. On the private machine, give each `nodes` or `allow` with\n"         \
 	"\"aegisctl edit\", and then get a new token with \"aegisctl cluster token --admin\":"
 
 /* Prints a token's list of hosts below the title, or nothing if it is empty. */

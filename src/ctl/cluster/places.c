@@ -4,6 +4,7 @@
 #include "ctl/cluster/local_sites.h"
 #include "net/local_addr.h"
 
+#include <libgen.h>
 #include <stdio.h>
 
 enum { PUBLIC_MAX = 8 }; /* the limit of cluster.public_addresses */
@@ -103,24 +104,39 @@ bool places_use_public(struct token *t)
 
 /* --- hosts --- */
 
-void places_read_hosts(const char *file, struct token *t)
+bool places_read_hosts(const char *file, struct token *t)
 {
 	struct arena *a = arena_new();
 	struct effective e;
+	bool is_loaded;
 
 	t->fields[TOKEN_HOSTS][0] = '\0';
-	if (effective_try(a, file, &e))
+	effective_use_environment(dirname(arena_strdup(a, file)));
+	is_loaded = effective_try(a, file, &e);
+	if (is_loaded)
 		local_sites_put_hosts(&e, t);
 	arena_free(a);
+	return is_loaded;
+}
+
+/* Such a machine may be public behind a provider's NAT, although it has no public address. */
+static bool joins_over_vpn(const struct token *t)
+{
+	struct addr peer, own, outward;
+	struct addr_prefix network;
+
+	return find_route(t, &peer, &own) && addr_source_for(&internet, &outward) &&
+	       !addr_ip_eq(&own, &outward) &&
+	       !(addr_local_network(&own, &network) && addr_in_prefix(&peer, &network));
 }
 
 bool places_may_join(const struct token *t)
 {
-	if (!t->fields[TOKEN_PUBLIC][0] || !t->fields[TOKEN_SHARED][0] ||
+	if ((!t->fields[TOKEN_PUBLIC][0] && !joins_over_vpn(t)) || !t->fields[TOKEN_SHARED][0] ||
 		!t->fields[TOKEN_PRIVATE_HOSTS][0])
 		return true;
 	local_sites_print_hosts(stderr,
-		"aegisctl: this machine is public, so nothing was "
+		"aegisctl: this machine may be public, so nothing was "
 		"written. " LOCAL_SITES_PRIVATE_ADVICE,
 		t->fields[TOKEN_PRIVATE_HOSTS]);
 	return false;
@@ -134,8 +150,10 @@ static const char data_warning[] = "An application that keeps data on its machin
 static void print_finding(const struct token *t)
 {
 	if (!t->fields[TOKEN_PUBLIC][0])
-		puts("\nThis machine has no public IPv4 address, so it gets only the visitors of "
-		     "the sites\nthat name it in `nodes`.");
+		puts("\nThis machine has no public IPv4 address, so other members forward to it "
+		     "only the "
+		     "sites\nthat name it in `nodes`. Its profile is \"slow\", which suits the "
+		     "Internet or a VPN.");
 	else
 		printf("\nThis machine is public at %s, so it shares its visitors\n"
 		       "with the other public machines. Point your sites' DNS names at all of "
@@ -156,8 +174,8 @@ void places_print_init(const struct token *t, const char *dir)
 			"These hosts become reachable through the other machine, if that is public "
 			"too:",
 			t->fields[TOKEN_HOSTS]);
-		puts(data_warning);
-	} else if (find_route(t, &peer, &own) && !addr_is_public(&peer)) {
+	} else if (find_route(t, &peer, &own) && !addr_is_public(&peer) &&
+		   addr_source_for(&internet, &own) && addr_ip_eq(&own, &peer)) {
 		printf("The other machine must reach it at %s. To use a VPN's address instead, "
 		       "replace\n"
 		       "that entry of `peers` in %s/cluster.conf, and get a new token with\n"
@@ -166,6 +184,7 @@ void places_print_init(const struct token *t, const char *dir)
 		       "`public_addresses` and `advertise` to that file.\n\n",
 			t->fields[TOKEN_PEERS], dir);
 	}
+	puts(data_warning);
 }
 
 /* The node has no revision yet, so the token names the hosts. */

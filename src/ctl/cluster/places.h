@@ -16,10 +16,11 @@ void places_find_public(struct token *t);
  * peer starts at a private one. Returns whether it has changed TOKEN_PEERS or TOKEN_ADVERTISE. */
 bool places_use_public(struct token *t);
 
-/* Fills TOKEN_HOSTS from a configuration file, or leaves it empty if that does not load. */
-void places_read_hosts(const char *file, struct token *t);
+/* Fills TOKEN_HOSTS from a configuration file, or returns false if that does not load. */
+bool places_read_hosts(const char *file, struct token *t);
 
-/* Refuses, with an error, to give a public machine sites that a private one serves from its network. */
+/* Refuses, with an error, to give a public or distant machine the sites that a private one serves from its
+ * network. */
 bool places_may_join(const struct token *t);
 
 /* Print what this machine's addresses mean for its sites. `file` is the node's own. */

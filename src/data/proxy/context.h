@@ -49,6 +49,8 @@ struct http_proxy {
 	struct http_pool pool;
 	size_t converted; /* input that the running exchange has parsed or compressed: relay.c */
 	struct accept_poll *accept_poll; /* restart/accept.h; NULL: not used yet */
+	/* The member that has accepted no connection since a request waited for it in vain; 0: none. */
+	uint64_t blocked_member;
 	/* The backends and members to which a connect has just failed: hop_choice.h */
 	struct mono failures_until;
 	struct proxy_failure {

@@ -148,8 +148,9 @@ def test_drain_takes_a_node_out_but_never_the_last(towns):
     second.end()
     second.start()
     first.ctl("drain", first.name)
-    wait_until(lambda: "stays in DNS" in second.problems("node_").get(("node_drained", first.name), ""), 20, "the notice")
-    assert second.summary() == f"{first.address} (lb-01 is drained); not in DNS: {second.address} (lb-02 is drained)"
+    wait_until(lambda: len(second.problems("node_drained")) == 2, 20, "the notices")
+    expected = f"{first.address} (lb-01 is drained); not in DNS: {second.address} (lb-02 is drained)"
+    wait_until(lambda: second.summary() == expected, 20, "the status")
     second.ctl("ready", second.name)
     places.wait_for(second)
     assert all(record["proxied"] for record in places.cloudflare.records)
@@ -195,6 +196,12 @@ def test_forgotten_member_goes_although_its_address_responds(towns):
     first.ctl("forget", second.name)
     places.wait_for(first)
     assert f"dns_failover: {second.address} was removed from {APEX}: lb-02 is no longer a member" in first.events()
+
+
+def test_clone_with_the_same_public_address_is_reported(towns):
+    places = Places(towns)
+    first, second = places.town.start(public=[places.nodes[0].address])
+    wait_until(lambda: first.address in first.problems().get(("dns_failover_failed", second.name), ""), 20, "the problem")
 
 
 # --- one node, whose time can be skipped ---
@@ -277,6 +284,18 @@ def test_unknown_name_is_reported_and_blocks_no_other(alone):
     wait_until(lambda: alone.places.is_marked_by(node), 20, "the marks")
     assert list(node.problems()) == [("dns_failover_failed", "example.test")]
     assert "no zone" in node.problems()["dns_failover_failed", "example.test"]
+    assert alone.places.written("add", "delete") == []
+
+
+def test_new_name_does_not_publish_what_the_proxy_hides(towns, tmp_path):
+    alone = Alone(towns, tmp_path, proxied=True)
+    alone.start(names=[APEX, f"www.{APEX}"])
+    assert wait_until(lambda: alone.cloudflare.find(f"www.{APEX}"), 20, "the record")[0]["proxied"]
+
+
+def test_node_that_listens_at_no_public_address_is_reported(alone):
+    node = alone.start(bind="[::]:443")
+    alone.pass_time(lambda: ("dns_failover_failed", node.address) in node.problems(), "the problem", step=40)
     assert alone.places.written("add", "delete") == []
 
 

@@ -112,6 +112,23 @@ def test_blocked_cluster_port_holds_no_request_that_another_copy_can_serve(labs,
     assert_within(time.monotonic() - began, 8, "two requests")
 
 
+def test_only_the_first_request_waits_long_for_a_blocked_cluster_port(labs):
+    lab = labs(SITES).start()
+    first, second = lab.nodes
+    cookie = lab.cookie(second, second)
+    with blocked_tcp(second):
+        assert lab.get(first, B, timeout=60).result == 503
+        began = time.monotonic()
+        assert [lab.get(first, B, timeout=60).result, lab.get(first, headers=cookie, timeout=60).result] == [503, "lb-01"]
+        elapsed = time.monotonic() - began
+    wait_until(lambda: lab.get(first, B).result == "lb-02", what="the member")
+    with concurrent.futures.ThreadPoolExecutor() as pool, lab.connect(first) as connection, blocked_tcp(second):
+        reply = pool.submit(connection.ask, headers=cookie)
+        time.sleep(2.6)
+    assert reply.result().result == "lb-02"
+    assert_within(elapsed, 10, "two further requests")
+
+
 def visit(lab, at, host, headers, expected, ends):
     """Sends numbered POSTs. Returns their paths, and those that did not get the response of the expected node."""
     sent, failed, rng = [], [], random.Random(f"{at.name}{host}{expected.name}")

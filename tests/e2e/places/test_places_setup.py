@@ -87,6 +87,23 @@ def test_a_machine_at_home_stays_private_and_keeps_the_servers_of_its_network(in
         assert "advertise" not in written
 
 
+NAS = 'backends = ( { name = "nas"; servers = ["100.64.0.77:${PORT}"]; } );'
+
+
+@pytest.mark.parametrize("sites, more, listed", [
+    ([], 'listeners = ( { name = "db"; mode = "tcp"; bind = "*:5432"; default_backend = "nas"; } );', "db"),
+    (['{ host = "a.example.org"; backend = "nas"; allow = ["10.0.0.0/8"]; }',
+      '{ host = "b.example.org"; backend = "nas"; }'], "", "b.example.org")], ids=["tcp", "second-route"])
+def test_a_machine_behind_a_providers_nat_gets_no_way_into_the_network_at_home(internet, sites, more, listed):
+    home, rented = internet.nodes
+    internet.rent_behind_nat(rented)
+    internet.add_vpn()
+    home.output(f"mkdir -p /etc/default; echo PORT=5000 >/etc/default/aegislb; cat >{CONF};"
+                f"{INIT} --address {VPN[home.name]}", configuration(*sites, more=NAS + more))
+    token = only_token(home.output("aegisctl cluster token --admin"))
+    assert rented.output(f"! aegisctl cluster join --no-check {token} 2>&1").endswith(f":\n  - {listed}\n")
+
+
 @pytest.mark.parametrize("options", [f"--vip {VIP}/24", "--role backend"])
 def test_other_clusters_get_neither_setting(internet, options):
     first, second = internet.nodes

@@ -140,27 +140,32 @@ static void put_name(struct wire_writer *w, const struct addr *key, const struct
 	}
 }
 
+void dns_read_peer_names(
+	struct span record, const struct addr *key, int family, struct dns_peers *found)
+{
+	struct wire_reader r = wire_read(record);
+	bool is_readable = wire_u8(&r) == NAMES_VERSION;
+
+	while (is_readable && wire_left(&r) >= NAME_ENTRY_BYTES) {
+		struct span hash = wire_bytes(&r, 8);
+		uint16_t port = wire_u16(&r);
+		struct addr a = addr_from_ipv6(wire_bytes(&r, 16).p, 0);
+
+		a.port = wire_u16(&r);
+		if (memcmp(hash.p, key->ip + 8, 8) == 0 && port == key->port && a.family == family)
+			add_peer(found, a);
+	}
+}
+
 /* Uses the answer of the first member that has one. A node that cannot resolve its peers still meets
  * them when they contact it. It would then count each of them twice, and never have quorum. */
 static void add_from_members(struct dns_peers *found, struct cluster *cl, const struct addr *key,
 	const struct config_cluster *c)
 {
-	for (size_t i = 1; i < cluster_members(cl) && found->n == 0; i++) {
-		struct wire_reader r = wire_read(cluster_record(
-			cl, cluster_member_at(cl, i)->id, CLUSTER_RECORD_PEER_NAMES));
-		bool is_readable = wire_u8(&r) == NAMES_VERSION;
-
-		while (is_readable && wire_left(&r) >= NAME_ENTRY_BYTES) {
-			struct span hash = wire_bytes(&r, 8);
-			uint16_t port = wire_u16(&r);
-			struct addr a = addr_from_ipv6(wire_bytes(&r, 16).p, 0);
-
-			a.port = wire_u16(&r);
-			if (memcmp(hash.p, key->ip + 8, 8) == 0 && port == key->port &&
-				a.family == c->bind.family)
-				add_peer(found, a);
-		}
-	}
+	for (size_t i = 1; i < cluster_members(cl) && found->n == 0; i++)
+		dns_read_peer_names(
+			cluster_record(cl, cluster_member_at(cl, i)->id, CLUSTER_RECORD_PEER_NAMES),
+			key, c->bind.family, found);
 }
 
 /* A name that all nodes share may list only the running or reachable ones. Returns such a name if it

@@ -25,4 +25,8 @@ struct cluster;
 bool dns_update_peers(const struct resolver *r, const struct config_cluster *c, struct cluster *cl,
 	struct dns_peers *peers);
 
+/* Adds the addresses of one family that a member's PEER_NAMES record has for a name's placeholder. */
+void dns_read_peer_names(
+	struct span record, const struct addr *key, int family, struct dns_peers *found);
+
 #endif

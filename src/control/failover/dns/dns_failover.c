@@ -50,6 +50,22 @@ void dns_failover_update(struct dns_failover *f, struct mono now)
 	dnssync_update(f->sync, now, (uint32_t)(cluster_identity(cl) >> 32), members, n);
 }
 
+static void note_fitness(struct dns_failover *f, struct mono now)
+{
+	const struct dnssync_address *a;
+	bool is_fit = false, is_unfit = false;
+
+	for (size_t i = 0; (a = dnssync_announced(f->sync, i)); i++) {
+		if (strcmp(a->node, f->deps.process->config->node) != 0)
+			continue;
+		is_fit |= a->standing == DNSSYNC_SERVING || a->standing == DNSSYNC_DRAINED;
+		is_unfit = !is_fit;
+		f->unfit = *a;
+	}
+	if (!is_unfit || f->unfit_since.us == 0)
+		f->unfit_since = is_unfit ? now : (struct mono){0};
+}
+
 static bool is_removed(void *arg, const char *node)
 {
 	const struct dns_failover *f = arg;
@@ -155,6 +171,7 @@ void dns_failover_tick(struct dns_failover *f)
 	if (!f->sync)
 		return;
 	dns_failover_update(f, now);
+	note_fitness(f, now);
 	start_probes(f, now);
 	if (!f->deps.process->read_only_reason && dnssync_begin(f->sync, now))
 		dns_pass_start(f);

@@ -30,7 +30,9 @@ struct dns_failover {
 	json_t *name_errors;		     /* by name: why it cannot be managed */
 	char error[DNS_FAILOVER_ERROR_SIZE]; /* of the last pass that failed */
 	bool is_failing;
-	uint64_t read_wall_us; /* 0: no read has succeeded */
+	uint64_t read_wall_us;	      /* 0: no read has succeeded */
+	struct dnssync_address unfit; /* one of this node's, while it can serve at none */
+	struct mono unfit_since;      /* 0: it can serve, or is drained */
 	struct dns_probe {
 		struct dns_failover *owner;
 		struct test_request *request; /* NULL: the slot is free */

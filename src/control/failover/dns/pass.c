@@ -79,16 +79,24 @@ static void read_name(struct dns_failover *f, size_t i, const json_t *json, stru
 
 static void read_names(struct dns_failover *f, const json_t *names)
 {
+	json_auto_t *errors_before = f->name_errors;
 	struct mono now = mono_now();
+	const char *name;
+	json_t *error;
 
 	json_decref(f->zones);
-	json_decref(f->name_errors);
 	f->zones = json_object();
 	f->name_errors = json_object();
 	dns_failover_update(f, now);
 	for (size_t i = 0; i < dns_failover_conf(f)->n_names; i++)
 		read_name(f, i, json_array_get(names, i), now);
 	f->read_wall_us = log_wall_us();
+	json_object_foreach(f->name_errors, name, error)
+	{
+		if (!json_object_get(errors_before, name))
+			log_warning("dns_failover", "%s is left alone: %s", name,
+				json_string_value(error));
+	}
 }
 
 /* --- changing --- */

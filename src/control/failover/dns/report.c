@@ -4,7 +4,7 @@
 #include "control/core/json.h"
 #include "control/core/problems/problems.h"
 
-enum { TTL_LONG_S = 300 };
+enum { TTL_LONG_S = 300, UNFIT_MS = 60000 };
 
 /* --- status --- */
 
@@ -143,19 +143,19 @@ static void report_records(const struct dns_failover *f, size_t i, struct proble
 	textbuf_release(&foreign);
 }
 
-static bool has_record(const struct dns_failover *f, const char *node)
+/* As after cloning a machine. The address would stay in DNS while either member works. */
+static void report_shared_address(
+	struct cluster *cl, const struct cluster_member *m, struct problems *list)
 {
-	for (size_t i = 0, n; f->sync && i < dns_failover_conf(f)->n_names; i++) {
-		const struct dnssync_record *records = dnssync_records(f->sync, i, &n);
+	const struct cluster_public_addresses *own = &cluster_member_at(cl, 0)->public_addresses;
+	char ip[ADDR_TEXT_MAX];
 
-		for (size_t k = 0; k < n; k++) {
-			const struct dnssync_address *of = dnssync_owner(f->sync, &records[k]);
-
-			if (of && strcmp(of->node, node) == 0)
-				return true;
-		}
-	}
-	return false;
+	for (size_t i = 0; i < own->n; i++)
+		if (addr_ip_among(&own->all[i], m->public_addresses.all, m->public_addresses.n))
+			return problems_add(list, &problem_dns_failover_failed, m->name,
+				"it has %s in cluster.public_addresses, and so has this node; give "
+				"each node its own addresses, or forget one that is gone",
+				addr_format_ip(&own->all[i], ip));
 }
 
 static void report_members(const struct dns_failover *f, struct problems *list)
@@ -166,12 +166,12 @@ static void report_members(const struct dns_failover *f, struct problems *list)
 		const struct cluster_member *m = cluster_member_at(f->deps.cluster, i);
 
 		has_public |= m->public_addresses.n > 0 || !m->has_digest;
+		if (!m->self)
+			report_shared_address(f->deps.cluster, m, list);
 		if (dns_failover_is_drained(f, m->name))
 			problems_add(list, &problem_node_drained, m->name,
-				"drained%s: end that with `aegisctl ready %s`",
-				has_record(f, m->name) ? ", but it stays in DNS until another "
-							 "member's address is there"
-						       : ", so it is not in DNS",
+				"drained, so it is kept out of DNS while another member can serve: "
+				"end that with `aegisctl ready %s`",
 				m->name);
 	}
 	if (!has_public)
@@ -180,12 +180,28 @@ static void report_members(const struct dns_failover *f, struct problems *list)
 			"cluster.public_addresses; set that key on the nodes that visitors reach");
 }
 
+static void report_unfit(const struct dns_failover *f, struct problems *list)
+{
+	char ip[ADDR_TEXT_MAX];
+
+	if (f->unfit_since.us != 0 &&
+		mono_reached(mono_now(), mono_add_ms(f->unfit_since, UNFIT_MS)))
+		problems_add(list, &problem_dns_failover_failed,
+			dns_failover_format(f->unfit.ip, ip),
+			"%s %s, so dns_failover cannot use it; %s", f->unfit.node,
+			dnssync_standing_text(f->unfit.standing),
+			f->unfit.standing == DNSSYNC_WAITING
+				? "compare `show certs` on the members"
+				: "check its listeners' bind and cluster.public_addresses");
+}
+
 void dns_failover_report_problems(const struct dns_failover *f, struct problems *list)
 {
 	const struct config_dns_failover *conf = dns_failover_conf(f);
 
 	if (conf->n_names > 0)
 		report_members(f, list);
+	report_unfit(f, list);
 	if (f->is_failing)
 		problems_add(list, &problem_dns_failover_failed, NULL,
 			"dns_failover cannot keep the records up to date: %s; retrying", f->error);

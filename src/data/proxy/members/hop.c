@@ -193,6 +193,8 @@ void hop_note_counted(struct http_exchange *x, struct span id)
 void hop_note_response(struct http_exchange *x)
 {
 	x->lost_node = 0;
+	if (x->proxy->is_hop && x->conn->http->proxy->blocked_member == x->peer_node)
+		x->conn->http->proxy->blocked_member = 0;
 	if (x->proxy->is_hop)
 		counter_add(&x->conn->loop->counters->forwarded_out, 1);
 	/* A 429 may come from the member's connection limits. If the connection then counted as
@@ -224,7 +226,7 @@ static bool is_connected(const struct http_exchange *x)
 /* Tests whether the request outwaits a gap in the link, because it cannot go elsewhere without harm. */
 static bool is_patient(const struct http_exchange *x)
 {
-	if (!x->hop || !hop_expects_gaps(loop_snapshot(x->conn->loop)->config))
+	if (!x->hop || !hop_expects_gaps(x, x->peer_node))
 		return false;
 	return x->hop->is_needed ||
 	       (is_connected(x) && (!http_method_is_idempotent(x->request.method) ||
@@ -277,6 +279,8 @@ static bool time_out(struct http_exchange *x)
 		return true;
 	}
 	x->lost_node = x->peer_node;
+	if (x->status == 0 && is_patient(x) && is_overdue(x))
+		x->conn->http->proxy->blocked_member = x->peer_node;
 	if (x->status != 0)
 		return false;
 	hop_failed(x, ETIMEDOUT);

@@ -14,10 +14,11 @@ struct hop_choice {
 	bool retires;	 /* a balancer would send a new connection for this host to another node */
 };
 
-/* Tests whether the cluster's profile expects links that lose all packets for seconds. */
-static inline bool hop_expects_gaps(const struct config *c)
+/* Tests whether the link to a member may only be in a gap of some seconds, as the slow profile expects. */
+static inline bool hop_expects_gaps(const struct http_exchange *x, uint64_t member)
 {
-	return c->cluster.profile == PROFILE_SLOW;
+	return loop_snapshot(x->conn->loop)->config->cluster.profile == PROFILE_SLOW &&
+	       x->conn->http->proxy->blocked_member != member;
 }
 
 /* Chooses a member for a request that has the local route `route`, or NULL, among those that have not

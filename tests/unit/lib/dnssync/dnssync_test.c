@@ -156,6 +156,14 @@ Test(dnssync, the_first_record_has_a_ttl_of_60_s_and_no_proxy)
 	cr_expect(changes[0].record.ttl == 60 && !changes[0].record.is_proxied);
 }
 
+Test(dnssync, an_automatic_ttl_is_not_copied)
+{
+	announce(0, 1);
+	record(9, NULL)->ttl = 1;
+	plan();
+	cr_expect_eq(planned(DNSSYNC_ADD, 1)->ttl, 60);
+}
+
 Test(dnssync, a_new_record_copies_one_of_its_own_type)
 {
 	announce(0, 1);

@@ -172,8 +172,8 @@ def test_node_enters_dns_only_with_its_certificate_and_a_listener(towns):
     first, second = places.nodes
     for file in (second.folder / "certs").iterdir():
         file.unlink()
-    towns.authority.openssl(f"req -x509 -nodes -subj /CN=a.test -addext subjectAltName=DNS:a.test {towns.authority.KEY} "
-                            f"-keyout {second.folder}/certs/a.key -out {second.folder}/certs/a.pem")
+    towns.authority.openssl(f"req -x509 -nodes -subj /CN=a.test -addext subjectAltName=DNS:a.test -keyout "
+                            f"{second.folder}/certs/a.key -out {second.folder}/certs/a.pem {towns.authority.KEY}")
     first.start(public=[first.address, "2001:db8::11"], bind="0.0.0.0:443")
     places.wait_for(first)
     second.start()
@@ -201,7 +201,7 @@ def test_forgotten_member_goes_although_its_address_responds(towns):
 def test_clone_with_the_same_public_address_is_reported(towns):
     places = Places(towns)
     first, second = places.town.start(public=[places.nodes[0].address])
-    wait_until(lambda: first.address in first.problems().get(("dns_failover_failed", second.name), ""), 20, "the problem")
+    assert first.address in wait_until(lambda: first.problems().get(("dns_failover_failed", second.name)), 20)
 
 
 # --- one node, whose time can be skipped ---
@@ -270,7 +270,8 @@ def test_foreign_address_and_long_ttl_get_notices(towns, tmp_path):
 def test_refused_token_raises_an_alert_and_changes_nothing(towns, alone, token, cause):
     with inside(alone.places.town.machine("lb-01")):
         receiver = towns.stack.enter_context(Api(webhook))
-    node = alone.start(token=token, more=f'alerts = {{ targets = ( {{ type = "webhook"; url = "{receiver.url}"; }} ); }};')
+    node = alone.start(token=token,
+                       more=f'alerts = {{ targets = ( {{ type = "webhook"; url = "{receiver.url}"; }} ); }};')
     alone.pass_time(lambda: receiver.accepted, "the alert", step=30)
     assert cause in str(receiver.accepted[0].body) and token not in str(receiver.accepted[0].body) + node.log()
     assert cause in node.problems()["dns_failover_failed", "lb-01"]

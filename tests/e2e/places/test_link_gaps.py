@@ -119,7 +119,8 @@ def test_only_the_first_request_waits_long_for_a_blocked_cluster_port(labs):
     with blocked_tcp(second):
         assert lab.get(first, B, timeout=60).result == 503
         began = time.monotonic()
-        assert [lab.get(first, B, timeout=60).result, lab.get(first, headers=cookie, timeout=60).result] == [503, "lb-01"]
+        assert lab.get(first, B, timeout=60).result == 503
+        assert lab.get(first, headers=cookie, timeout=60).result == "lb-01"
         elapsed = time.monotonic() - began
     wait_until(lambda: lab.get(first, B).result == "lb-02", what="the member")
     with concurrent.futures.ThreadPoolExecutor() as pool, lab.connect(first) as connection, blocked_tcp(second):

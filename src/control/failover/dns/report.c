@@ -24,12 +24,15 @@ static json_t *addresses_json(const struct dns_failover *f, size_t name)
 	size_t n;
 	const struct dnssync_record *records = dnssync_records(f->sync, name, &n);
 	const struct dnssync_address *a;
-	json_t *list = records ? json_array() : NULL;
+	json_t *list;
 
+	if (!records)
+		return NULL;
+	list = json_array();
 	for (size_t i = 0; i < n; i++)
 		json_array_append_new(list,
 			address_json(records[i].ip, dnssync_owner(f->sync, &records[i]), true));
-	for (size_t i = 0; records && (a = dnssync_announced(f->sync, i)); i++) {
+	for (size_t i = 0; (a = dnssync_announced(f->sync, i)); i++) {
 		size_t k = 0;
 
 		while (k < n && !dnssync_ip_eq(records[k].ip, a->ip))

@@ -185,8 +185,8 @@ struct hop_choice hop_choose(struct http_exchange *x, struct match_input *in,
 	/* A member to which a connect has just failed is skipped only for one with a usable server.
 	 * It still counts as a candidate, so that the other is not told that it is the last
 	 * resort. After a gap in the link, the failure is no reason to end a sticky session. */
-	may_skip = !r.wanted && !(choice.member.is_sticky && choice.member.to &&
-					hop_expects_gaps(x, choice.member.to->node->id));
+	may_skip = !r.wanted &&
+		   !(choice.member.is_sticky && hop_expects_gaps(x, choice.member.to->node->id));
 	while (may_skip && choice.member.n_candidates > 1 && r.n_excluded < EXCLUDED_MAX &&
 		hop_has_failed(proxy, choice.member.to->node->id)) {
 		struct forwarding_choice next;

@@ -30,10 +30,13 @@ class Machine:
         self.can_stall, self.container, self.init, self.storage = can_stall, None, None, None
         self.denials = set()
 
+    def router(self):
+        return f"10.10.10.{self.network.addresses['gateway']}"
+
     def power_on(self):
         """Starts the boot. await_boot() waits for its end."""
         with lab.inside(self.network.machines[self.name]):
-            lab.ip(f"route replace default via 10.10.10.{self.network.addresses['gateway']}")
+            lab.ip(f"route replace default via {self.router()}")
         self.cgroup.mkdir()
         mount, enter = image.overlay_mount(self.base, self.folder), []
         if self.can_stall:

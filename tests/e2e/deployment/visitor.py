@@ -16,14 +16,14 @@ ENTER, CONTROL = "\ue007", "\ue009"
 
 
 @contextlib.contextmanager
-def chromium(folder, root_certificate, *more_arguments):
+def chromium(folder, root_certificate, *more_arguments, program="chromium"):
     """Chromium must really trust the CA. After a certificate error it never reuses a connection for another host."""
     webdriver = pytest.importorskip("selenium.webdriver")
     database = folder / ".pki/nssdb"
     database.mkdir(parents=True)
     image.run(image.require("certutil"), "-d", f"sql:{database}", "-A", "-t", "C,,", "-n", "CA", "-i", root_certificate)
     options = webdriver.ChromeOptions()
-    options.binary_location = str(image.require("chromium"))
+    options.binary_location = str(image.require(program))
     options.set_capability("goog:loggingPrefs", {"performance": "ALL"})
     options.add_experimental_option("prefs", {"credentials_enable_service": False})
     for argument in ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-proxy-server",

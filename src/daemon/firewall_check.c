@@ -125,18 +125,24 @@ static void check_sockets(struct survey *s, const char *path)
 
 /* --- the cluster --- */
 
-static bool admits_other_machine(const struct firewall_rule *rules)
+/* Without the recorded members, the rules could lock out a machine that has joined. */
+static bool knows_joined_machines(const struct config *c, const struct firewall_rule *rules)
 {
 	while (rules && strcmp(rules->comment, "cluster") != 0)
 		rules = rules->next;
-	fputs(rules ? "aegislb: the cluster port is open only to cluster.peers and the machines "
-		      "that have joined; before another one joins, list them all in "
-		      "firewall.members\n"
-		    : "aegislb: these rules would lock out the other machine, because it has not "
-		      "joined yet, or this user cannot read state_dir; let it join first, or list "
-		      "its address in firewall.members\n",
-		stderr);
-	return rules != NULL;
+	if (!rules && !firewall_has_public_member(c)) {
+		fputs("aegislb: these rules would lock out the other machines, because aegislb has "
+		      "not run yet, or this user cannot read state_dir; list their addresses in "
+		      "firewall.members\n",
+			stderr);
+		return false;
+	}
+	fprintf(stderr,
+		"aegislb: the cluster port is %s; before another one joins, list them all in "
+		"firewall.members\n",
+		rules ? "open only to cluster.peers and the machines that have joined"
+		      : "closed, because the cluster has no other machine");
+	return true;
 }
 
 static bool knows_members(const struct config *c, const struct firewall_rule *rules)
@@ -152,7 +158,7 @@ static bool knows_members(const struct config *c, const struct firewall_rule *ru
 		}
 	}
 	if (firewall_admits_known_members(c))
-		return admits_other_machine(rules);
+		return knows_joined_machines(c, rules);
 	fputs("aegislb: warning: the cluster port is open only to the peers, proxies and servers "
 	      "in this file; list every node in firewall.members\n",
 		stderr);

@@ -194,17 +194,19 @@ static struct firewall_networks likely_members(struct builder *b)
 	return set;
 }
 
-bool firewall_admits_known_members(const struct config *c)
+bool firewall_has_public_member(const struct config *c)
 {
-	struct roster roster;
-	bool has_public;
+	struct roster roster = roster_load(c->state_dir, c->user);
+	bool has_public = roster_has(&roster, ROSTER_PUBLIC, NULL);
 
-	if (c->firewall.members || c->cluster.n_public_addresses > 0)
-		return !c->firewall.members;
-	roster = roster_load(c->state_dir, c->user);
-	has_public = roster_has(&roster, ROSTER_PUBLIC, NULL);
 	free(roster.all);
 	return has_public;
+}
+
+bool firewall_admits_known_members(const struct config *c)
+{
+	return !c->firewall.members &&
+	       (c->cluster.n_public_addresses > 0 || firewall_has_public_member(c));
 }
 
 /* Returns the peers and the recorded members, without this node. */

@@ -31,4 +31,7 @@ bool firewall_admits_known_members(const struct config *c);
 /* Tests whether a rule opens this TCP port to `source`, or to anyone if that is NULL. */
 bool firewall_allows(const struct firewall_rule *rules, uint16_t port, const struct addr *source);
 
+/* Tests whether state_dir records a member with public addresses, which may be this node. */
+bool firewall_has_public_member(const struct config *c);
+
 #endif

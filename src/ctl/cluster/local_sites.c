@@ -118,8 +118,8 @@ void local_sites_print_private(const struct effective *e, const struct token *t)
 	local_sites_print_hosts(stdout,
 		"The other machine gets the same sites, and responds for these hosts:",
 		t->fields[TOKEN_HOSTS]);
-	printf("It forwards no request here until you add nodes = [\"%s\"]; to a site with\n"
-	       "\"aegisctl edit\". Until then, 127.0.0.1 and containers mean its own.\n",
+	printf("It forwards a site here only if that has nodes = [\"%s\"]; which you can add with\n"
+	       "\"aegisctl edit\". For other sites, 127.0.0.1 and containers mean its own.\n",
 		node ? node : "NODE");
 	local_sites_print_hosts(stdout,
 		"A public machine cannot join yet. " LOCAL_SITES_PRIVATE_ADVICE,

@@ -156,8 +156,8 @@ static void print_finding(const struct token *t)
 		     "Internet or a VPN.");
 	else
 		printf("\nThis machine is public at %s, so it shares its visitors\n"
-		       "with the other public machines. Point your sites' DNS names at all of "
-		       "them.\n",
+		       "with any other public machine. Your sites' DNS names should have each "
+		       "public address.\n",
 			t->fields[TOKEN_PUBLIC]);
 	if (t->fields[TOKEN_ADVERTISE][0])
 		printf("It is behind NAT, which must forward UDP and TCP port %d of %s to it.\n",
@@ -198,8 +198,8 @@ void places_print_join(const struct token *t, const char *dir, const char *file)
 		"When it made the token, the other machine had these hosts:",
 		t->fields[TOKEN_HOSTS]);
 	if (t->fields[TOKEN_PUBLIC][0]) {
-		puts("They become reachable through either machine. If the other one is not "
-		     "public, only the\n"
+		puts("They become reachable through this machine. If the other one is not public, "
+		     "only the\n"
 		     "sites that name it in `nodes` are forwarded there.");
 		places_read_hosts(file, &own);
 		local_sites_print_hosts(stdout,

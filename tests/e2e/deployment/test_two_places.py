@@ -247,7 +247,6 @@ def give_up_the_second_machine(site, first, second):
     run(first, inline(REBOOT, "aegisctl forget"))
     await_dns(site, [first], 30)
     await_health(first)
-    edit(first, old="admin = ", new=f'members = ["{first.address}"]; admin = ')
     assert second.address not in first.run(blocks(FIREWALL)[0])
 
 

@@ -42,9 +42,9 @@ def test_the_status_and_the_firewall_of_two_rented_machines(internet):
     internet.rent(first, FIRST)
     internet.rent(second, SECOND)
     token = only_token(first.output(f"cat >{CONF}; {INIT}", configuration()))
-    first.start()
     refused = first.run(FIREWALL)
-    assert refused.returncode == 78 and "has not joined yet" in refused.stdout and "table" not in refused.stdout
+    assert refused.returncode == 78 and "has not run yet" in refused.stdout and "table" not in refused.stdout
+    first.start()
     second.output(f"aegisctl cluster join {token}")
     second.start()
     internet.settle()
@@ -61,6 +61,11 @@ def test_the_status_and_the_firewall_of_two_rented_machines(internet):
     nft(first.machine, first.output(f"{FIREWALL} 2>/dev/null"))
     assert not connects(neighbor, FIRST)
     wait_until(lambda: connects(second.machine, FIRST), 10, "a connection from the other machine")
+
+    second.stop()
+    wait_until(lambda: first.run("aegisctl forget lb-02").returncode == 0, 20, "the forget")
+    rules = wait_until(lambda: SECOND not in (printed := first.output(FIREWALL)) and printed, 20, "new rules")
+    assert "the cluster port is closed" in rules and "dport 7946" not in rules
 
 
 @pytest.mark.long

@@ -58,6 +58,15 @@ static void summarize_part(
 	}
 }
 
+static const char *why_unknown(const struct dns_failover *f)
+{
+	bool has_ticked = f->serving_at.us != 0;
+
+	if (!f->sync && has_ticked)
+		return "not managed by this node";
+	return f->read_wall_us ? "cannot be managed; see `show problems`" : "not read yet";
+}
+
 static json_t *name_json(const struct dns_failover *f, size_t i)
 {
 	const char *name = dns_failover_conf(f)->names[i];
@@ -66,10 +75,7 @@ static json_t *name_json(const struct dns_failover *f, size_t i)
 
 	summarize_part(addresses, true, "", &summary);
 	if (summary.len == 0)
-		textbuf_str(&summary, addresses		? "no address"
-				      : !f->sync	? "not managed by this node"
-				      : f->read_wall_us ? "cannot be managed; see `show problems`"
-							: "not read yet");
+		textbuf_str(&summary, addresses ? "no address" : why_unknown(f));
 	summarize_part(addresses, false, "; not in DNS: ", &summary);
 	json = json_pack("{s:s,s:s#,s:o?}", "name", name, "summary", summary.buf, (int)summary.len,
 		"addresses", addresses);

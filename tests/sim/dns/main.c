@@ -42,7 +42,7 @@ static void raise_to(uint64_t *worst, uint64_t value)
 	*worst = value > *worst ? value : *worst;
 }
 
-/* Prints the worst figures, and returns whether all seeds have passed. */
+/* Prints a TAP line with the worst figures, and returns whether all seeds have passed. */
 static bool run_row(const struct row *row, uint64_t first, uint64_t n, bool is_verbose)
 {
 	struct figures worst = {0};
@@ -59,7 +59,8 @@ static bool run_row(const struct row *row, uint64_t first, uint64_t n, bool is_v
 		world_run(w);
 		check_figures(w, row);
 		if (w->failure[0] && failed++ < 10)
-			printf("FAILED: dns-sim %s %" PRIu64 ": %s\n", row->name, seed, w->failure);
+			printf("# FAILED: dns-sim %s %" PRIu64 ": %s\n", row->name, seed,
+				w->failure);
 		raise_to(&worst.api_us, w->figures.api_us);
 		raise_to(&worst.nameservers_us, w->figures.nameservers_us);
 		raise_to(&worst.removals, w->figures.removals);
@@ -68,11 +69,11 @@ static bool run_row(const struct row *row, uint64_t first, uint64_t n, bool is_v
 		reads = reads_per_minute(w) > reads ? reads_per_minute(w) : reads;
 		free(w);
 	}
-	printf("%-14s %" PRIu64 " of %" PRIu64
+	printf("%sok - %-14s %" PRIu64 " of %" PRIu64
 	       " failed; right after %.1f s (nameservers %.1f s), %" PRIu64
 	       " removals of a working address (any in %" PRIu64
 	       " runs), %.2f passes per minute, %" PRIu64 " calls in 5 minutes\n",
-		row->name, failed, n, (double)worst.api_us / SECOND,
+		failed ? "not " : "", row->name, failed, n, (double)worst.api_us / SECOND,
 		(double)worst.nameservers_us / SECOND, worst.removals, with_removal, reads,
 		worst.calls);
 	return failed == 0;
@@ -82,16 +83,19 @@ int main(int argc, char **argv)
 {
 	uint64_t first = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
 	uint64_t n = argc > 3 ? strtoull(argv[3], NULL, 10) : 1;
-	bool ok = true, is_known = false;
+	unsigned count = 0;
+	bool ok = true;
 
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	for (const struct row *row = rows; row->name; row++) {
 		if (argc > 1 && strcmp(argv[1], row->name) != 0 && strcmp(argv[1], "all") != 0)
 			continue;
-		is_known = true;
+		count++;
 		ok &= run_row(row, first, argc > 2 ? n : row->seeds, argc == 3);
 	}
-	if (!is_known)
+	if (count == 0)
 		fprintf(stderr, "usage: dns-sim [all|KIND [SEED [COUNT]]]\n");
-	return is_known ? !ok : 2;
+	else
+		printf("1..%u\n", count);
+	return count > 0 ? !ok : 2;
 }

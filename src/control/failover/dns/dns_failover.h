@@ -34,7 +34,7 @@ void dns_failover_tick(struct dns_failover *f);
  * state_save() afterwards. Returns NULL or an error message. */
 const char *dns_failover_drain(struct dns_failover *f, const char *node, bool is_drained);
 
-/* Returns the names with their addresses, or NULL without `dns_failover`. */
+/* Returns the names with their addresses, or NULL without `dns_failover`. Both accept NULL. */
 json_t *dns_failover_json(const struct dns_failover *f);
 void dns_failover_text(const struct dns_failover *f, struct textbuf *out);
 

@@ -87,7 +87,7 @@ json_t *dns_failover_json(const struct dns_failover *f)
 {
 	json_t *names;
 
-	if (dns_failover_conf(f)->n_names == 0)
+	if (!f || dns_failover_conf(f)->n_names == 0)
 		return NULL;
 	names = json_array();
 	for (size_t i = 0; i < dns_failover_conf(f)->n_names; i++)
@@ -97,7 +97,7 @@ json_t *dns_failover_json(const struct dns_failover *f)
 
 void dns_failover_text(const struct dns_failover *f, struct textbuf *out)
 {
-	for (size_t i = 0; i < dns_failover_conf(f)->n_names; i++) {
+	for (size_t i = 0; f && i < dns_failover_conf(f)->n_names; i++) {
 		json_t *name = name_json(f, i);
 
 		textbuf_fmt(out, "DNS %s: %s\n", json_text_of(name, "name"),

@@ -101,6 +101,7 @@ static void on_hold(struct vip *v, const struct elect_event *e, struct mono now)
 	if (!ok)
 		return;
 	s->taken++;
+	s->held_term = e->term;
 	vip_monitor_alone(v);
 	vip_notify_taken(v, s, e->cause, now);
 	if (e->node != 0 && e->node != cluster_self(v->deps.cluster)) {
@@ -163,6 +164,16 @@ static void on_drop(struct vip *v, const struct elect_event *e, struct mono now)
 	vip_pause_on_drop(v, e, now);
 }
 
+/* A member that returns from a partition may still claim an earlier term. Where a majority decides, it
+ * is about to release the VIP. */
+static bool is_outbid(const struct vip *v, const struct elect_event *e)
+{
+	struct elect_quorum q;
+
+	elect_quorum(v->elect, &q);
+	return q.rule == ELECT_MAJORITY && q.voters > 2 && e->term < v->slots[e->vip].held_term;
+}
+
 static void on_owner(struct vip *v, const struct elect_event *e, struct mono now)
 {
 	struct vip_slot *s = &v->slots[e->vip];
@@ -172,7 +183,7 @@ static void on_owner(struct vip *v, const struct elect_event *e, struct mono now
 	vip_publish(v);
 	vip_pause_on_owner(v, e, now);
 	/* The connections that on_drop() has kept can no longer continue here. */
-	if (s->has_stale && e->node != 0 && e->node != self)
+	if (s->has_stale && e->node != 0 && e->node != self && !is_outbid(v, e))
 		vip_release(s, now);
 	s->moves += e->was != 0 || e->node != 0;
 	if (e->node == self || (e->was == self && e->node == 0))

@@ -47,6 +47,7 @@ bool vip_restore(struct vip *v, struct mono now, struct span saved)
 		s->dropped = wire_u64(&r);
 		s->moves = wire_u64(&r);
 		elect_vip(v->elect, i, &status);
+		s->held_term = status.mine ? status.term : 0;
 		if (status.mine)
 			vip_address_resume(s, now);
 	}

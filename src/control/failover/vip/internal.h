@@ -64,6 +64,8 @@ struct vip_slot {
 	size_t n_reset;	       /* connections so far */
 	bool has_stale;	       /* the VIP was dropped without a reset */
 
+	uint64_t held_term; /* of this node's last claim */
+
 	uint64_t paused_us; /* the last pause in which this node held the VIP, or zero */
 	struct mono resumed_at;
 

@@ -45,11 +45,11 @@ STREAM = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nevent\r\n"
 
 
 class Pair:
-    """Two balancers, of which lb-01 owns the VIPs, and a server that the test drives by hand."""
+    """Two or more balancers, of which lb-01 owns the VIPs, and a server that the test drives by hand."""
 
     def __init__(self, town: Any, stack: contextlib.ExitStack):
         self.town, self.stack = town, stack
-        self.first, self.second = town.nodes.values()
+        self.first, self.second, *_ = town.nodes.values()
         self.server = stack.enter_context(socket.create_server(("10.10.10.50", 9000)))
         self.server.settimeout(10 * SLOW)
         town.start()
@@ -134,8 +134,8 @@ def pair(towns: Any, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     text = re.sub(r"listeners = .*(?=^cluster = )", listeners, cluster.CONF.template, flags=re.S | re.M)
     monkeypatch.setattr(cluster, "CONF", Template(text.replace('format = "text";', 'access = "$dir/access.log";')))
     with contextlib.ExitStack() as stack:
-        def make(delay: str = "off", quic: bool = True, **changes: str) -> Pair:
-            return Pair(towns.make(2, graceful_stop="10m", profile="default", vips=VIPS.replace("DELAY", delay),
+        def make(delay: str = "off", quic: bool = True, count: int = 2, **changes: str) -> Pair:
+            return Pair(towns.make(count, graceful_stop="10m", profile="default", vips=VIPS.replace("DELAY", delay),
                                    quic="quic = true;" if quic and h3_lab.is_built_in() else "", **changes), stack)
         yield make
 
@@ -282,6 +282,36 @@ def test_connections_outlast_a_loss_of_quorum_without_a_new_owner(pair: Any) -> 
     p.town.weather.cuts -= {("lb-01", "lb-02"), ("lb-02", "lb-01")}  # with the gateway first, lb-02 could take over
     p.town.weather.apply()
     assert p.town.wait_owner() is p.first
+    server.sendall(b"more")
+    assert client.recv(10) == b"more"
+
+
+@pytest.mark.parametrize("is_replaced", [False, True], ids=["returns", "replaced"])
+def test_a_returning_members_earlier_claim_decides_nothing(pair: Any, is_replaced: bool) -> None:
+    p = pair(count=3)
+    first, second, third = p.town.nodes.values()
+    p.give_to(second)
+    p.town.weather.split([second.name], [first.name, third.name])
+    wait_until(lambda: first.holds() or third.holds(), what="the takeover")
+    wait_until(lambda: not second.holds(), what="the release")
+    first.move(VIP, first.name)
+    client, server = p.open(5432, b"lock", b"held")
+    time.sleep(0.3)  # as in open_all()
+    p.town.weather.split([first.name], [third.name])
+    wait_until(lambda: not first.holds(), what="the release")
+    if is_replaced:
+        p.town.weather.cuts -= {(second.name, third.name), (third.name, second.name)}
+        p.town.weather.apply()
+        second.move(VIP, second.name)
+        p.town.weather.heal()
+        wait_reset([server])
+        return
+    for node in (second, third):
+        node.write(cluster_more='track = ( { command = "false"; fall = 1; } );')
+        node.ask("reload")
+        node.wait_line("tracked command")
+    p.town.weather.heal()
+    assert p.town.wait_owner() is first
     server.sendall(b"more")
     assert client.recv(10) == b"more"
 

@@ -149,9 +149,9 @@ static void on_drop(struct vip *v, const struct elect_event *e, struct mono now)
 	bool is_planned = e->cause == ELECT_STOPPING ||
 			  (e->cause == ELECT_WORKERS_STUCK && tracks_failure(&v->tracks));
 
-	/* A VIP that is lost to a fault may return at once, so its connections stay until
-	 * on_owner() sees another owner. So do those of an address that another program has
-	 * configured, because that address keeps working. */
+	/* A VIP that is lost to a fault may return at once, so its connections stay until another
+	 * node holds it. So do those of an address that another program has configured, because
+	 * that address keeps working. */
 	if (e->node != 0 || (is_planned && !s->foreign)) {
 		mirror_vip_leaves(v->deps.mirror, &s->conf->addr, e->node);
 		vip_release(s, now);
@@ -164,16 +164,6 @@ static void on_drop(struct vip *v, const struct elect_event *e, struct mono now)
 	vip_pause_on_drop(v, e, now);
 }
 
-/* A member that returns from a partition may still claim an earlier term. Where a majority decides, it
- * is about to release the VIP. */
-static bool is_outbid(const struct vip *v, const struct elect_event *e)
-{
-	struct elect_quorum q;
-
-	elect_quorum(v->elect, &q);
-	return q.rule == ELECT_MAJORITY && q.voters > 2 && e->term < v->slots[e->vip].held_term;
-}
-
 static void on_owner(struct vip *v, const struct elect_event *e, struct mono now)
 {
 	struct vip_slot *s = &v->slots[e->vip];
@@ -182,9 +172,6 @@ static void on_owner(struct vip *v, const struct elect_event *e, struct mono now
 	s->since_wall_us = log_wall_us();
 	vip_publish(v);
 	vip_pause_on_owner(v, e, now);
-	/* The connections that on_drop() has kept can no longer continue here. */
-	if (s->has_stale && e->node != 0 && e->node != self && !is_outbid(v, e))
-		vip_release(s, now);
 	s->moves += e->was != 0 || e->node != 0;
 	if (e->node == self || (e->was == self && e->node == 0))
 		return; /* already logged */

@@ -283,7 +283,8 @@ void vip_address_disown(struct vip_slot *s);
 /* Ends the VIP's connections, and then removes the address. */
 void vip_release(struct vip_slot *s, struct mono now);
 
-/* Advances the releases. Returns the time of the next step. */
+/* Releases the lost VIPs that another node now holds, and advances the releases. Returns the time of
+ * the next step. */
 struct mono vip_release_due(struct vip *v, struct mono now);
 bool vip_is_releasing(const struct vip *v);
 

@@ -40,7 +40,7 @@ def test_dead_member_leaves_dns_and_returns(towns, fail):
     fail(places, second)
     places.wait_for(first)
     elapsed = places.written("delete")[-1].time - began
-    assert f"dns_failover: {second.address} was removed from {APEX}: lb-02 does not respond" in first.events()
+    first.wait_event(f"{second.address} was removed from {APEX}: lb-02 does not respond")
     assert f"DNS {APEX}: {first.address} (lb-01); not in DNS: {second.address} (lb-02 does not" in first.ctl()
     assert places.cloudflare.find(APEX)[0]["comment"].endswith(" lb-01; Büro")
 
@@ -51,8 +51,7 @@ def test_dead_member_leaves_dns_and_returns(towns, fail):
     assert {record["ttl"] for record in places.cloudflare.records} == {120}
     for node in (first, second):
         wait_until(lambda: node.summary().count("(lb-0") == 2 and "not in DNS" not in node.summary(), 20, "the status")
-        assert any(event.startswith(f"dns_failover: {second.address} was added to {WILDCARD}")
-                   for event in node.events())
+        node.wait_event(f"{second.address} was added to {WILDCARD}")
         assert not node.problems()
     assert_within(elapsed, 30, "the removal")
 
@@ -163,8 +162,7 @@ def test_node_without_descriptors_leaves_dns(towns):
     resource.prlimit(second.pid, resource.RLIMIT_NOFILE, (8, limits[1]))
     places.wait_for(first, seconds=30)
     resource.prlimit(second.pid, resource.RLIMIT_NOFILE, limits)
-    assert f"dns_failover: {second.address} was removed from {APEX}: lb-02 cannot accept connections there" in (
-        first.events())
+    first.wait_event(f"{second.address} was removed from {APEX}: lb-02 cannot accept connections there")
 
 
 def test_node_enters_dns_only_with_its_certificate_and_a_listener(towns):
@@ -195,7 +193,7 @@ def test_forgotten_member_goes_although_its_address_responds(towns):
     places.town.wait_state(second.name, "dead", first.name)
     first.ctl("forget", second.name)
     places.wait_for(first)
-    assert f"dns_failover: {second.address} was removed from {APEX}: lb-02 is no longer a member" in first.events()
+    first.wait_event(f"{second.address} was removed from {APEX}: lb-02 is no longer a member")
 
 
 def test_clone_with_the_same_public_address_is_reported(towns):
@@ -215,12 +213,12 @@ class Alone:
         return self.node.start(prefix=self.clock.prefix(), **changes)
 
     def pass_time(self, condition, what, step=15):
-        """Skips time between the passes, and returns how much it took."""
-        began = self.clock.now()
+        """Skips time, but only between the passes, because a running job would time out."""
         for _ in range(10 * int(SLOW) + 10):
             time.sleep(1.2)
+            wait_until(lambda: not self.node.runs_job(), 20, "the end of the pass")
             if condition():
-                return self.clock.now() - began
+                return
             self.clock.skip(step)
         raise AssertionError(f"waited in vain for {what}")
 
@@ -241,8 +239,7 @@ def test_new_address_and_hand_edits_never_leave_a_name_empty(alone):
     cloudflare.delete(cloudflare.find(WILDCARD)[0])
     wait_for("203.0.113.7")
     assert not cloudflare.gaps
-    assert f"dns_failover: 203.0.113.7 was removed from {WILDCARD} by another member or by hand: lb-01 can serve" in (
-        node.events())
+    node.wait_event(f"203.0.113.7 was removed from {WILDCARD} by another member or by hand: lb-01 can serve")
 
     node.reload(names=[WILDCARD])
     cloudflare.edit(cloudflare.find(APEX)[0], content=STRANGER)

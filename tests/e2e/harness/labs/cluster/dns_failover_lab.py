@@ -6,11 +6,13 @@ import shutil
 import socket
 import ssl
 import subprocess
+from pathlib import Path
 from string import Template
 
 from harness.actors import AEGISCTL
 from harness.lab import inside, wait_until
 from harness.peers.cloudflare import Cloudflare
+from harness.processes import keeper_of, statuses
 from harness.town import Node
 
 APEX, WILDCARD = "aegisagent.ai", "*.aegisagent.ai"
@@ -69,8 +71,14 @@ class PublicNode(Node):
         listed = json.loads(self.ask("show problems json"))["problems"]
         return {(p["kind"], p["subject"]): p["text"] for p in listed if p["kind"].startswith(prefix)}
 
-    def events(self):
-        return [e["text"] for e in json.loads(self.ask("show events 200 json")) if e["text"].startswith("dns_")]
+    def wait_event(self, text):
+        """A node notes a change only after the provider has made it, and has responded."""
+        wait_until(lambda: any(event["text"].startswith(f"dns_failover: {text}")
+                               for event in json.loads(self.ask("show events 200 json"))), 20, f"the event '{text}'")
+
+    def runs_job(self):
+        keeper = str(keeper_of(self.pid))
+        return any(status["PPid"] == keeper for status in statuses(Path("/proc")))
 
     def summary(self, name=APEX):
         return next(row["summary"] for row in self.cluster()["dns_failover"]["names"] if row["name"] == name)

@@ -291,8 +291,11 @@ def test_new_name_does_not_publish_what_the_proxy_hides(towns, tmp_path):
     assert wait_until(lambda: alone.cloudflare.find(f"www.{APEX}"), 20, "the record")[0]["proxied"]
 
 
-def test_node_that_listens_at_no_public_address_is_reported(alone):
-    node = alone.start(bind="[::]:443")
+@pytest.mark.parametrize("bind", ["[::]:443", "100.64.0.10:443"], ids=["other family", "vpn"])
+def test_node_that_listens_at_no_public_address_is_reported(alone, bind):
+    with inside(alone.places.town.machine("lb-01")):
+        subprocess.run("ip address add 100.64.0.10/24 dev eth0".split(), check=True)
+    node = alone.start(bind=bind)
     alone.pass_time(lambda: ("dns_failover_failed", node.address) in node.problems(), "the problem", step=40)
     assert alone.places.written("add", "delete") == []
 

@@ -4,6 +4,7 @@
 #include "control/backends/health/descriptors.h"
 #include "control/core/workers/workers.h"
 #include "control/routing/announcements/announcements.h"
+#include "net/local_addr.h"
 #include "runtime/sockets/port_gaps.h"
 
 enum { HTTPS_PORT = 443, HTTP_PORT = 80 };
@@ -16,7 +17,7 @@ static bool may_receive(const struct config_bind *b, const struct addr *public)
 	if (b->addr.family != public->family)
 		return b->text[0] == '*';
 	return addr_is_any(&b->addr) || addr_ip_eq(&b->addr, public) ||
-	       (addr_is_private(&b->addr) && !addr_is_loopback(&b->addr));
+	       (addr_is_private(&b->addr) && !addr_is_loopback(&b->addr) && !addr_is_local(public));
 }
 
 static int rank_of(uint16_t port)
@@ -33,7 +34,7 @@ static struct dnssync_public describe(const struct dns_failover *f, const struct
 
 	for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
 		for (const struct config_bind *b = l->binds; b < l->binds + l->n_binds; b++) {
-			if (!may_receive(b, public) || rank_of(b->addr.port) <= rank_of(p.port))
+			if (rank_of(b->addr.port) <= rank_of(p.port) || !may_receive(b, public))
 				continue;
 			p.port = b->addr.port;
 			p.has_tls = l->tls || l->mode == MODE_PASSTHROUGH;

@@ -64,18 +64,19 @@ const struct dnssync_entry *dnssync_entry_of(
 		       : NULL;
 }
 
-const struct dnssync_record *dnssync_find(const struct dnssync_name *name, struct dnssync_ip ip)
+const struct dnssync_record *dnssync_find(
+	const struct dnssync_record *records, size_t n, struct dnssync_ip ip)
 {
-	for (size_t i = 0; i < name->n; i++)
-		if (dnssync_ip_eq(name->records[i].ip, ip))
-			return &name->records[i];
+	for (size_t i = 0; i < n; i++)
+		if (dnssync_ip_eq(records[i].ip, ip))
+			return &records[i];
 	return NULL;
 }
 
 const struct dnssync_name *dnssync_first_name(const struct dnssync *d, struct dnssync_ip ip)
 {
 	for (size_t i = 0; i < d->config.n_names; i++)
-		if (dnssync_find(&d->names[i], ip))
+		if (dnssync_find(d->names[i].records, d->names[i].n, ip))
 			return &d->names[i];
 	return NULL;
 }

@@ -130,31 +130,18 @@ static void report(struct dnssync *d, const struct dnssync_record *r, struct dns
 	d->config.changed(d->config.arg, &event);
 }
 
-static void report_deletions(
-	struct dnssync *d, size_t i, const struct dnssync_record *records, size_t n)
-{
-	const struct dnssync_name *name = &d->names[i];
-
-	for (const struct dnssync_record *old = name->records; old < name->records + name->n;
-		old++) {
-		size_t k = 0;
-
-		while (k < n && !dnssync_ip_eq(records[k].ip, old->ip))
-			k++;
-		if (k == n)
-			report(d, old, (struct dnssync_event){.name = i});
-	}
-}
-
 void dnssync_set_records(struct dnssync *d, struct mono now, size_t i,
 	const struct dnssync_record *records, size_t n)
 {
 	struct dnssync_name *name = &d->names[i];
 	struct mono seen_at[DNSSYNC_RECORDS_MAX];
 
-	report_deletions(d, i, records, n);
+	for (size_t k = 0; k < name->n; k++)
+		if (!dnssync_find(records, n, name->records[k].ip))
+			report(d, &name->records[k], (struct dnssync_event){.name = i});
 	for (size_t k = 0; k < n; k++) {
-		const struct dnssync_record *old = dnssync_find(name, records[k].ip);
+		const struct dnssync_record *old =
+			dnssync_find(name->records, name->n, records[k].ip);
 		bool is_same = old && (!old->id[0] || strcmp(old->id, records[k].id) == 0);
 
 		seen_at[k] = is_same ? old->_seen_at : now;

@@ -167,6 +167,10 @@ unsigned dnssync_failures(const struct dnssync *d);
 /* Returns the records of a name as last read or written, or NULL if they are unknown. */
 const struct dnssync_record *dnssync_records(const struct dnssync *d, size_t name, size_t *ret_n);
 
+/* Returns the first of these records that has the address, or NULL. */
+const struct dnssync_record *dnssync_find(
+	const struct dnssync_record *records, size_t n, struct dnssync_ip ip);
+
 /* Returns the member's address that a record has, or NULL if the record is left alone. */
 const struct dnssync_address *dnssync_owner(
 	const struct dnssync *d, const struct dnssync_record *record);

@@ -133,7 +133,8 @@ static void plan_additions(struct dnssync *d, const struct draft *p)
 		struct dnssync_record r;
 		struct dnssync_mark mark;
 
-		if (!serves(e) || room == 0 || dnssync_find(p->name, e->a.ip) ||
+		if (!serves(e) || room == 0 ||
+			dnssync_find(p->name->records, p->name->n, e->a.ip) ||
 			(is_served && !dnssync_has_passed(p->now, e->since, STEADY_MS)))
 			continue;
 		r = new_record(d, p->name, e->a.ip);

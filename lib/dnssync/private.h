@@ -86,9 +86,6 @@ void dnssync_note_mark(struct dnssync *d, struct mono now, const struct dnssync_
 const struct dnssync_entry *dnssync_entry_of(
 	const struct dnssync *d, const struct dnssync_record *r);
 
-/* Returns the first record of a name with this address, or NULL. */
-const struct dnssync_record *dnssync_find(const struct dnssync_name *name, struct dnssync_ip ip);
-
 /* Returns the first name that has this address, or NULL. */
 const struct dnssync_name *dnssync_first_name(const struct dnssync *d, struct dnssync_ip ip);
 

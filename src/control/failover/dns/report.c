@@ -8,54 +8,16 @@ enum { TTL_LONG_S = 300, UNFIT_MS = 60000 };
 
 /* --- status --- */
 
-static json_t *address_json(struct dnssync_ip ip, const struct dnssync_address *of, bool is_in_dns)
+static void write_address(struct textbuf *out, const char *before, struct dnssync_ip ip,
+	const struct dnssync_address *of)
 {
 	char text[ADDR_TEXT_MAX];
 
-	return json_pack("{s:s,s:b,s:s?,s:s?}", "address", dns_failover_format(ip, text), "in_dns",
-		is_in_dns, "node", of ? of->node : NULL, "reason",
-		!of || of->standing == DNSSYNC_SERVING ? NULL
-						       : dnssync_standing_text(of->standing));
-}
-
-/* Lists the records, and then the members' other addresses. */
-static json_t *addresses_json(const struct dns_failover *f, size_t name)
-{
-	size_t n;
-	const struct dnssync_record *records = dnssync_records(f->sync, name, &n);
-	const struct dnssync_address *a;
-	json_t *list;
-
-	if (!records)
-		return NULL;
-	list = json_array();
-	for (size_t i = 0; i < n; i++)
-		json_array_append_new(list,
-			address_json(records[i].ip, dnssync_owner(f->sync, &records[i]), true));
-	for (size_t i = 0; (a = dnssync_announced(f->sync, i)); i++) {
-		size_t k = 0;
-
-		while (k < n && !dnssync_ip_eq(records[k].ip, a->ip))
-			k++;
-		if (k == n)
-			json_array_append_new(list, address_json(a->ip, a, false));
-	}
-	return list;
-}
-
-static void summarize_part(
-	const json_t *addresses, bool is_in_dns, const char *heading, struct textbuf *out)
-{
-	for (size_t i = 0; i < json_array_size(addresses); i++) {
-		const json_t *a = json_array_get(addresses, i);
-		const char *node = json_text_of(a, "node"), *reason = json_text_of(a, "reason");
-
-		if (json_is_true(json_object_get(a, "in_dns")) != is_in_dns)
-			continue;
-		textbuf_fmt(out, "%s%s (%s%s%s)", heading, json_text_of(a, "address"),
-			node[0] ? node : "not a member", reason[0] ? " " : "", reason);
-		heading = ", ";
-	}
+	textbuf_fmt(out, "%s%s (%s", before, dns_failover_format(ip, text),
+		of ? of->node : "not a member");
+	if (of && of->standing != DNSSYNC_SERVING)
+		textbuf_fmt(out, " %s", dnssync_standing_text(of->standing));
+	textbuf_str(out, ")");
 }
 
 static const char *why_unknown(const struct dns_failover *f)
@@ -67,20 +29,25 @@ static const char *why_unknown(const struct dns_failover *f)
 	return f->read_wall_us ? "cannot be managed; see `show problems`" : "not read yet";
 }
 
-static json_t *name_json(const struct dns_failover *f, size_t i)
+/* Lists the records, and then the members' other addresses. */
+static void write_summary(const struct dns_failover *f, size_t name, struct textbuf *out)
 {
-	const char *name = dns_failover_conf(f)->names[i];
-	json_t *addresses = f->sync ? addresses_json(f, i) : NULL, *json;
-	struct textbuf summary = {0};
+	size_t n = 0;
+	const struct dnssync_record *records = f->sync ? dnssync_records(f->sync, name, &n) : NULL;
+	const struct dnssync_address *a;
+	const char *before = "; not in DNS: ";
 
-	summarize_part(addresses, true, "", &summary);
-	if (summary.len == 0)
-		textbuf_str(&summary, addresses ? "no address" : why_unknown(f));
-	summarize_part(addresses, false, "; not in DNS: ", &summary);
-	json = json_pack("{s:s,s:s#,s:o?}", "name", name, "summary", summary.buf, (int)summary.len,
-		"addresses", addresses);
-	textbuf_release(&summary);
-	return json;
+	if (n == 0)
+		textbuf_str(out, records ? "no address" : why_unknown(f));
+	for (size_t i = 0; records && i < n; i++)
+		write_address(
+			out, i > 0 ? ", " : "", records[i].ip, dnssync_owner(f->sync, &records[i]));
+	for (size_t i = 0; records && (a = dnssync_announced(f->sync, i)); i++) {
+		if (dnssync_find(records, n, a->ip))
+			continue;
+		write_address(out, before, a->ip, a);
+		before = ", ";
+	}
 }
 
 json_t *dns_failover_json(const struct dns_failover *f)
@@ -90,19 +57,24 @@ json_t *dns_failover_json(const struct dns_failover *f)
 	if (!f || dns_failover_conf(f)->n_names == 0)
 		return NULL;
 	names = json_array();
-	for (size_t i = 0; i < dns_failover_conf(f)->n_names; i++)
-		json_array_append_new(names, name_json(f, i));
+	for (size_t i = 0; i < dns_failover_conf(f)->n_names; i++) {
+		struct textbuf summary = {0};
+
+		write_summary(f, i, &summary);
+		json_array_append_new(
+			names, json_pack("{s:s,s:s#}", "name", dns_failover_conf(f)->names[i],
+				       "summary", summary.buf, (int)summary.len));
+		textbuf_release(&summary);
+	}
 	return json_pack("{s:o,s:o}", "read_at", json_time(f->read_wall_us), "names", names);
 }
 
 void dns_failover_text(const struct dns_failover *f, struct textbuf *out)
 {
 	for (size_t i = 0; f && i < dns_failover_conf(f)->n_names; i++) {
-		json_t *name = name_json(f, i);
-
-		textbuf_fmt(out, "DNS %s: %s\n", json_text_of(name, "name"),
-			json_text_of(name, "summary"));
-		json_decref(name);
+		textbuf_fmt(out, "DNS %s: ", dns_failover_conf(f)->names[i]);
+		write_summary(f, i, out);
+		textbuf_str(out, "\n");
 	}
 }
 
@@ -146,8 +118,7 @@ static void report_records(const struct dns_failover *f, size_t i, struct proble
 	if (ttl > TTL_LONG_S)
 		problems_add(list, &problem_dns_long_ttl, name,
 			"the TTL is %u s, so clients can keep using a dead machine for that long; "
-			"set "
-			"it to 60 s at the DNS provider",
+			"set it to 60 s at the DNS provider",
 			ttl);
 	textbuf_release(&foreign);
 }

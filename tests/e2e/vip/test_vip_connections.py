@@ -286,8 +286,8 @@ def test_connections_outlast_a_loss_of_quorum_without_a_new_owner(pair: Any) -> 
     assert client.recv(10) == b"more"
 
 
-@pytest.mark.parametrize("is_replaced", [False, True], ids=["returns", "replaced"])
-def test_a_returning_members_earlier_claim_decides_nothing(pair: Any, is_replaced: bool) -> None:
+@pytest.mark.parametrize("others", ["wait", "take over", "restart and take over"])
+def test_a_claim_with_an_earlier_term_counts_only_if_it_lasts(pair: Any, others: str) -> None:
     p = pair(count=3)
     first, second, third = p.town.nodes.values()
     p.give_to(second)
@@ -299,12 +299,16 @@ def test_a_returning_members_earlier_claim_decides_nothing(pair: Any, is_replace
     time.sleep(0.3)  # as in open_all()
     p.town.weather.split([first.name], [third.name])
     wait_until(lambda: not first.holds(), what="the release")
-    if is_replaced:
+    if "restart" in others:
+        for node in (second, third):
+            node.kill()
+            node.start()
+    if "take over" in others:
         p.town.weather.cuts -= {(second.name, third.name), (third.name, second.name)}
         p.town.weather.apply()
         second.move(VIP, second.name)
         p.town.weather.heal()
-        wait_reset([server])
+        wait_until(lambda: is_reset(server), 20, "the reset")
         return
     for node in (second, third):
         node.write(cluster_more='track = ( { command = "false"; fall = 1; } );')

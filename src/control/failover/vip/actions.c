@@ -170,6 +170,7 @@ static void on_owner(struct vip *v, const struct elect_event *e, struct mono now
 	uint64_t self = cluster_self(v->deps.cluster);
 
 	s->since_wall_us = log_wall_us();
+	s->owner_since = now;
 	vip_publish(v);
 	vip_pause_on_owner(v, e, now);
 	s->moves += e->was != 0 || e->node != 0;

@@ -65,6 +65,7 @@ struct vip_slot {
 	bool has_stale;	       /* the VIP was dropped without a reset */
 
 	uint64_t held_term; /* of this node's last claim */
+	struct mono owner_since;
 
 	uint64_t paused_us; /* the last pause in which this node held the VIP, or zero */
 	struct mono resumed_at;
@@ -279,6 +280,9 @@ void vip_address_drop(struct vip *v, struct vip_slot *s);
 
 /* Stops renewing and announcing the address, but leaves it on the interface. */
 void vip_address_disown(struct vip_slot *s);
+
+/* Returns how long the news of a takeover may need to reach a node that was out of contact. */
+uint64_t vip_news_us(const struct vip *v);
 
 /* Ends the VIP's connections, and then removes the address. */
 void vip_release(struct vip_slot *s, struct mono now);

@@ -39,14 +39,14 @@ void vip_pause_ended(struct vip *v, struct mono now, uint64_t paused_us)
 	vip_check_pause(v, now, paused_us);
 }
 
-static uint64_t news_us(const struct vip *v)
+uint64_t vip_news_us(const struct vip *v)
 {
 	return UINT64_C(1000) * NEWS_TIMEOUTS * v->deps.process->config->cluster.silent_ms;
 }
 
 static bool has_just_resumed(const struct vip *v, const struct vip_slot *s, struct mono now)
 {
-	return s->paused_us != 0 && mono_diff_us(s->resumed_at, now) < news_us(v);
+	return s->paused_us != 0 && mono_diff_us(s->resumed_at, now) < vip_news_us(v);
 }
 
 static void note_loss(
@@ -64,8 +64,8 @@ static void note_loss(
 void vip_pause_on_drop(struct vip *v, const struct elect_event *e, struct mono now)
 {
 	struct vip_slot *s = &v->slots[e->vip];
-	bool has_missed_peer =
-		v->peer_returned_at.us != 0 && mono_diff_us(v->peer_returned_at, now) < news_us(v);
+	bool has_missed_peer = v->peer_returned_at.us != 0 &&
+			       mono_diff_us(v->peer_returned_at, now) < vip_news_us(v);
 
 	if (e->cause != ELECT_OUTBID && e->cause != ELECT_PAUSED)
 		s->paused_us = 0;

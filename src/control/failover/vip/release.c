@@ -84,18 +84,19 @@ static struct mono advance_release(struct vip *v, struct vip_slot *s, struct mon
 }
 
 /* A member that returns from a partition is first seen with its earlier claim. Where a majority
- * decides, that claim has ended. Its next one may follow without a change of the owner. */
-static bool has_other_owner(const struct vip *v, size_t i)
+ * decides, that claim has ended. One that lasts is real, because terms begin anew after restarts. */
+static bool has_other_owner(const struct vip *v, size_t i, struct mono now)
 {
+	const struct vip_slot *s = &v->slots[i];
 	struct elect_vip_status status;
 	struct elect_quorum q;
 
 	elect_vip(v->elect, i, &status);
 	elect_quorum(v->elect, &q);
-	if (q.rule == ELECT_MAJORITY && q.voters > 2 && status.term < v->slots[i].held_term)
+	if (q.rule == ELECT_MAJORITY && q.voters > 2 && status.term < s->held_term &&
+		mono_diff_us(s->owner_since, now) < vip_news_us(v))
 		return false;
-	return status.owner != 0 && status.owner != cluster_self(v->deps.cluster) &&
-	       !status.is_probed;
+	return status.owner != 0 && status.owner != cluster_self(v->deps.cluster);
 }
 
 struct mono vip_release_due(struct vip *v, struct mono now)
@@ -103,7 +104,7 @@ struct mono vip_release_due(struct vip *v, struct mono now)
 	struct mono next = MONO_NEVER;
 
 	for (size_t i = 0; i < v->n_slots; i++)
-		if (v->slots[i].has_stale && has_other_owner(v, i))
+		if (v->slots[i].has_stale && has_other_owner(v, i, now))
 			vip_release(&v->slots[i], now);
 	for (struct vip_slot *s = v->slots; s < v->slots + VIP_SLOTS; s++)
 		if (s->delete_at.us != 0)

@@ -100,6 +100,14 @@ bool addr_source_for(const struct addr_prefix *to, struct addr *ret)
 	return find_source(udp_open(host.family), host, ret);
 }
 
+bool addr_is_routed_here(const struct addr *a)
+{
+	const struct addr_prefix host = {*a, a->family == AF_INET ? 32 : 128};
+	struct addr source;
+
+	return addr_is_loopback(a) || (addr_source_for(&host, &source) && addr_ip_eq(&source, a));
+}
+
 bool addr_stable_ipv6(struct addr *ret)
 {
 	enum { PREFER_SRC_PUBLIC = 2 }; /* from linux/in6.h, which conflicts with netinet/in.h */

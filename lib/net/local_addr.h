@@ -20,6 +20,10 @@ bool addr_local_network(const struct addr *a, struct addr_prefix *ret);
  * of 0 means the default route. Sends nothing. Returns false if there is no route. */
 bool addr_source_for(const struct addr_prefix *to, struct addr *ret);
 
+/* Tests whether the routing table leads to this machine. Unlike addr_is_local(), this does not list the
+ * interfaces, which is slow beside many containers, and it returns false after an error. */
+bool addr_is_routed_here(const struct addr *a);
+
 /* Finds the source address of the IPv6 route to the Internet, but never a temporary one (RFC 8981). */
 bool addr_stable_ipv6(struct addr *ret);
 

@@ -17,7 +17,8 @@ static bool may_receive(const struct config_bind *b, const struct addr *public)
 	if (b->addr.family != public->family)
 		return b->text[0] == '*';
 	return addr_is_any(&b->addr) || addr_ip_eq(&b->addr, public) ||
-	       (addr_is_private(&b->addr) && !addr_is_loopback(&b->addr) && !addr_is_local(public));
+	       (addr_is_private(&b->addr) && !addr_is_loopback(&b->addr) &&
+		       !addr_is_routed_here(public));
 }
 
 static int rank_of(uint16_t port)

@@ -61,15 +61,6 @@ static void on_socket(const struct inet_diag_msg *socket, size_t n, void *arg)
 		s->other = bound;
 }
 
-/* Unlike addr_is_local(), this does not list the interfaces, which is slow beside many containers. */
-static bool is_on_this_machine(const struct addr *a)
-{
-	const struct addr_prefix host = {*a, a->family == AF_INET ? 32 : 128};
-	struct addr source;
-
-	return addr_is_loopback(a) || (addr_source_for(&host, &source) && addr_ip_eq(&source, a));
-}
-
 struct failure_clue problems_server_clue(const struct subsystems *deps, const struct server *s)
 {
 	struct search search = {.config = deps->process->config, .server = s};
@@ -79,7 +70,7 @@ struct failure_clue problems_server_clue(const struct subsystems *deps, const st
 		return discovery_port_clue(deps->discovery, s->backend->conf->name, s->name);
 	if (s->addr.family == AF_UNIX || s->member)
 		return (struct failure_clue){0};
-	if (!is_on_this_machine(&s->addr))
+	if (!addr_is_routed_here(&s->addr))
 		return failure_clue(CLUE_REMOTE, addr_format(&s->addr, text));
 	/* A query for listeners does not walk the table of connections. */
 	sock_diag_each_at(IPPROTO_TCP, 1u << TCP_LISTEN, s->addr.port, on_socket, &search);

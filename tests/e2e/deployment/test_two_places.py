@@ -239,6 +239,9 @@ def lose_the_wiki(site, first, second):
     first.reboot()
     await_copy(site, WIKI, first, through=second)
     await_dns(site, [first, second], 120)
+    # Until its first read, a node cannot tell the other's old heartbeats from new ones.
+    wait_until(lambda: f"{second.address} ({second.name})" in first.run("aegisctl show cluster").partition("\nDNS ")[2],
+               30, "the first read")
 
 
 def give_up_the_second_machine(site, first, second):
